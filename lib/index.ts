@@ -1,16 +1,20 @@
 /** Upswell for programs: everything that may be imported from the package, by name. */
-export { EXIT, isOtaError, OtaError, type Code, type Facts } from './base/index.ts'
-export { connect, subscribe } from './subscribe/index.ts'
+export { EXIT, type Code } from './base/codes.ts'
+export { isOtaError, OtaError, type Facts } from './base/errors.ts'
+export { connect } from './subscribe/link.ts'
+export { subscribe } from './subscribe/subscribe.ts'
 export type {
   ConnectOptions,
+  NodeEvent,
+  NodeLink,
+  NodeStatus,
+  NodeWhy
+} from './subscribe/link-types.ts'
+export type {
   EraInfo,
   FailureCause,
   FetchOptions,
   Freshness,
-  NodeEvent,
-  NodeLink,
-  NodeStatus,
-  NodeWhy,
   OwnStore,
   OwnSwarm,
   PeerInfo,
@@ -20,4 +24,4 @@ export type {
   SubscriptionEvent,
   SubscriptionEventOf,
   SubscriptionEventTag
-} from './subscribe/index.ts'
+} from './subscribe/subscription.ts'

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
-import { EXIT } from '../lib/base/index.ts'
+import { EXIT } from '../lib/base/codes.ts'
 import { strip } from './tools/scan.ts'
 
 const codes: readonly string[] = Object.keys(EXIT)

@@ -3,7 +3,6 @@ import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
-import { direct } from './tools/direct.ts'
 
 /** What a call may load of ours: this many modules, and none of these rooms. */
 interface Bound {
@@ -63,33 +62,4 @@ test('a command loads what it needs', { timeout: 150_000 }, (t) => {
     const strange = files.filter((file) => without.some((room) => file.startsWith(`${room}/`)))
     t.alike(strange, [], `${call}: nothing of ${without.join(', ')}`)
   }
-})
-
-test('imports of a door are pointed at what lies behind it', (t) => {
-  const before = {
-    'lib/a/one.js': 'export const one = 1;\nexport function two() { }\nconst x = 3;\nexport { x };',
-    'lib/a/all.js': "export * from './one.js';\nexport class Four {\n}",
-    'lib/a/index.js':
-      "export { one as first, two } from './one.js';\nexport { Four, x } from './all.js';",
-    'lib/b/far.js':
-      "import { first, x as y, Four } from '../a/index.js';\nimport {} from '../a/index.js';",
-    'lib/b/late.js':
-      "const { Four } = await import('../a/index.js');\n" +
-      "const { first: f, Four: g } = await import('../a/index.js');",
-    'lib/b/strange.js': "import { gone } from '../a/index.js';\nimport { test } from 'brittle';"
-  }
-  const files = new Map(Object.entries(before))
-  const changed = direct(files)
-  t.alike(Object.fromEntries(changed), {
-    'lib/a/index.js':
-      "export { one as first, two } from './one.js';\n" +
-      "export { Four } from './all.js'; export { x } from './one.js';",
-    'lib/b/far.js':
-      "import { one as first, x as y } from '../a/one.js'; import { Four } from '../a/all.js';\n",
-    'lib/b/late.js':
-      "const { Four } = await import('../a/all.js');\n" +
-      'const { one: f, Four: g } = ' +
-      "{ ...(await import('../a/one.js')), ...(await import('../a/all.js')) };"
-  })
-  t.is(direct(new Map([...files, ...changed])).size, 0, 'twice changes nothing more')
 })

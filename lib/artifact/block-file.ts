@@ -1,5 +1,7 @@
-import { alloc, concat, equal, OtaError, type Bytes, type Disk } from '../base/index.ts'
-import type { CoreRef } from '../records/index.ts'
+import { alloc, concat, equal, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import type { CoreRef } from '../records/authority/release.ts'
 import { CoreHasher } from './corekey.ts'
 import { readExactly } from './sequence.ts'
 

@@ -1,4 +1,6 @@
-import { chunkBytesMax, KIB, type Bytes } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { chunkBytesMax } from '../base/limits.ts'
+import { KIB } from '../base/units.ts'
 
 /**
  * Where contents are cut (gear hash; FastCDC, normalised level 2). The rule is part of encoder 1:

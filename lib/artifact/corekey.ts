@@ -1,6 +1,7 @@
-import { alloc, assert, concat, fromHex, type Bytes } from '../base/index.ts'
-import type { CoreRef } from '../records/index.ts'
-import { hash } from '../trust/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, concat, fromHex, type Bytes } from '../base/bytes.ts'
+import type { CoreRef } from '../records/authority/release.ts'
+import { hash } from '../trust/hash.ts'
 
 /** Hypercore's domain tag of manifests, the fourth of its namespace `hypercore`. */
 const manifestTag = fromHex('e64b7108eacce47cfc61ac850568f55f8b15b82ec5ed78c4ec597b036e2a1498')

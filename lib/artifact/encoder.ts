@@ -5,7 +5,8 @@ import {
   constants,
   type BrotliOptions
 } from 'node:zlib'
-import { OtaError, type Bytes } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 
 /**
  * The door of node:zlib. Encoder 1 is brotli of quality 5, window 22, size hint, generic mode, in

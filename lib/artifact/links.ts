@@ -1,4 +1,5 @@
-import { fromText, pathBytesMax } from '../base/index.ts'
+import { fromText } from '../base/bytes.ts'
+import { pathBytesMax } from '../base/limits.ts'
 import { badPath, foldersOf } from './paths.ts'
 
 /** Hops after which a chain of links is refused. */

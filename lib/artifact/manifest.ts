@@ -1,17 +1,8 @@
-import {
-  compare,
-  copy,
-  equal,
-  fileBytesMax,
-  fromText,
-  GIB,
-  manifestBytesMax,
-  OtaError,
-  pathBytesMax,
-  treeEntriesMax,
-  type Bytes
-} from '../base/index.ts'
-import { hash } from '../trust/index.ts'
+import { compare, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
+import { GIB } from '../base/units.ts'
+import { hash } from '../trust/hash.ts'
 import { checkLinks } from './links.ts'
 import { badPath, checkPath, fold, foldersOf, pathFromBytes } from './paths.ts'
 import { ByteReader, ByteWriter } from './varint.ts'

@@ -1,12 +1,6 @@
-import {
-  fromText,
-  OtaError,
-  pathBytesMax,
-  pathDepthMax,
-  pathPartBytesMax,
-  toText,
-  type Bytes
-} from '../base/index.ts'
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { pathBytesMax, pathDepthMax, pathPartBytesMax } from '../base/limits.ts'
 
 const devices = new Set(['con', 'prn', 'aux', 'nul'])
 for (let n = 0; n <= 9; n += 1) devices.add(`com${n}`).add(`lpt${n}`)

@@ -1,5 +1,5 @@
-import { equal, type Bytes } from '../base/index.ts'
-import type { Artifact } from '../records/index.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
+import type { Artifact } from '../records/authority/release.ts'
 import { blocksOf, type IndexItem, type Place } from './patch/core-index.ts'
 
 /** Overhead of one sparse block on the wire, in bytes: request, proof, bitfield (measured). */

@@ -1,16 +1,9 @@
-import {
-  alloc,
-  compare,
-  fileBytesMax,
-  fromText,
-  GIB,
-  MIB,
-  OtaError,
-  pathDepthMax,
-  treeEntriesMax
-} from '../base/index.ts'
-import type { Bytes, Disk, Stat } from '../base/index.ts'
-import { Hasher } from '../trust/index.ts'
+import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { fileBytesMax, pathDepthMax, treeEntriesMax } from '../base/limits.ts'
+import { GIB, MIB } from '../base/units.ts'
+import type { Disk, Stat } from '../base/ports.ts'
+import { Hasher } from '../trust/hash.ts'
 import { Lanes } from './lanes.ts'
 import type { Manifest, TreeEntry } from './manifest.ts'
 import { badPath } from './paths.ts'

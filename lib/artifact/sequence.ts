@@ -1,6 +1,10 @@
-import { alloc, assert, chunkBytesMax, equal, MIB, OtaError, toHex } from '../base/index.ts'
-import type { Bytes, Disk } from '../base/index.ts'
-import { hash, Hasher } from '../trust/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { chunkBytesMax } from '../base/limits.ts'
+import { MIB } from '../base/units.ts'
+import type { Disk } from '../base/ports.ts'
+import { hash, Hasher } from '../trust/hash.ts'
 import { closesGroup, cut, groupedBelow } from './chunk.ts'
 import type { Manifest } from './manifest.ts'
 

@@ -1,4 +1,5 @@
-import { chunkBytesMax, copy, type Bytes } from '../base/index.ts'
+import { copy, type Bytes } from '../base/bytes.ts'
+import { chunkBytesMax } from '../base/limits.ts'
 import { ByteReader, ByteWriter } from './varint.ts'
 import type { Codec } from './encoder.ts'
 

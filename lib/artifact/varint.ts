@@ -1,4 +1,5 @@
-import { concat, OtaError, type Bytes } from '../base/index.ts'
+import { concat, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 
 /**
  * Unsigned LEB128 in its shortest form, up to 2^53 - 1: the integer of trees, heads and patches.

@@ -1,4 +1,4 @@
-import type { Disk } from '../base/index.ts'
+import type { Disk } from '../base/ports.ts'
 import { packTree, type Pack } from './pack.ts'
 import { unpackTree, type UnpackOptions } from './unpack.ts'
 import { unpackPatch, type PatchOptions } from './unpack-patch.ts'

@@ -1,29 +1,15 @@
-import {
-  equal,
-  isOtaError,
-  OtaError,
-  toHex,
-  type Bytes,
-  type Disk,
-  type Facts,
-  type Log
-} from '../base/index.ts'
-import type { AuthId } from '../records/index.ts'
-import {
-  parseJoin,
-  restore,
-  statementId,
-  toName,
-  verdictOf,
-  walkOn,
-  type Believed,
-  type Held,
-  type Join,
-  type Ruling,
-  type Stored,
-  type Told,
-  type Verdict
-} from '../trust/index.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError, type Facts } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import type { AuthId } from '../records/frames/authority.ts'
+import type { Believed, Held } from '../trust/belief/believed.ts'
+import { walkOn } from '../trust/belief/settle.ts'
+import { statementId } from '../trust/ids.ts'
+import type { Ruling } from '../trust/intake/admission.ts'
+import { verdictOf, type Verdict } from '../trust/intake/admit.ts'
+import { restore, type Stored, type Told } from '../trust/intake/restore.ts'
+import { parseJoin, type Join } from '../trust/join.ts'
+import { toName } from '../trust/names.ts'
 import { Files, placeOf, writeOrder, type Filed, type Height } from './files.ts'
 import { Parked } from './parked.ts'
 import { Past } from './past.ts'

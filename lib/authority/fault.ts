@@ -1,5 +1,5 @@
-import type { Code } from '../base/index.ts'
-import type { Verdict } from '../trust/index.ts'
+import type { Code } from '../base/codes.ts'
+import type { Verdict } from '../trust/intake/admit.ts'
 
 /** What no honest carrier could have offered, whatever trust it stands on. */
 const faults: ReadonlySet<Code> = new Set<Code>([

@@ -1,27 +1,13 @@
-import {
-  equal,
-  fromText,
-  isOtaError,
-  OtaError,
-  toHex,
-  toText,
-  type Bytes,
-  type Disk,
-  type Log
-} from '../base/index.ts'
-import { decodeStatement, encodeStatement, type Statement } from '../records/index.ts'
-import {
-  formatJoin,
-  fromName,
-  parseJoin,
-  readStatement,
-  statementId,
-  toName,
-  type AnyKnown,
-  type Believed,
-  type Held,
-  type Join
-} from '../trust/index.ts'
+import { equal, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import { decodeStatement, encodeStatement, type Statement } from '../records/authority/statement.ts'
+import type { Believed, Held } from '../trust/belief/believed.ts'
+import type { AnyKnown } from '../trust/belief/known.ts'
+import { statementId } from '../trust/ids.ts'
+import { readStatement } from '../trust/intake/read.ts'
+import { formatJoin, parseJoin, type Join } from '../trust/join.ts'
+import { fromName, toName } from '../trust/names.ts'
 
 /** A statement as it lay on disk, and under which of the two folders. */
 export interface Filed {

@@ -1,6 +1,9 @@
-import { equal, type Bytes, type Code } from '../base/index.ts'
-import { decodeEntry, type Statement } from '../records/index.ts'
-import type { Believed, Ruling } from '../trust/index.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import { decodeEntry } from '../records/authority/entries.ts'
+import type { Statement } from '../records/authority/statement.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import type { Ruling } from '../trust/intake/admission.ts'
 
 /** Statements in memory at a time. At most 60 KiB each. */
 const parkedMax = 64

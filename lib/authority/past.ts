@@ -1,5 +1,7 @@
-import { toHex, type Bytes } from '../base/index.ts'
-import { authorityDigest, compareOrder, type Believed } from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { compareOrder } from '../trust/belief/order.ts'
+import { authorityDigest } from '../trust/views/digest.ts'
 import type { Files, Height } from './files.ts'
 
 /** Own beliefs remembered; a beacon is at most a day old, and a day has fewer changes. */

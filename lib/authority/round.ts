@@ -1,6 +1,8 @@
-import { isOtaError, toHex, type Bytes } from '../base/index.ts'
-import { decodeStatement, type Statement } from '../records/index.ts'
-import { Admission, type Believed, type Ruling } from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeStatement, type Statement } from '../records/authority/statement.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { Admission, type Ruling } from '../trust/intake/admission.ts'
 import { isEarly, type Parked } from './parked.ts'
 import type { Wants } from './wants.ts'
 

@@ -1,6 +1,10 @@
-import { concat, OtaError, type Bytes, type Disk } from '../base/index.ts'
-import { decodeEvidence, type Evidence, type EvidenceDraft } from '../records/index.ts'
-import { signEvidence, type KeyPair } from '../trust/index.ts'
+import { concat, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import { decodeEvidence } from '../records/evidence/envelope.ts'
+import type { Evidence, EvidenceDraft } from '../records/evidence/evidence.ts'
+import type { KeyPair } from '../trust/keys.ts'
+import { signEvidence } from '../trust/sign.ts'
 
 /**
  * What this node has said, in one file of the home: two bytes of length before each statement. One

@@ -1,6 +1,9 @@
-import { compare, equal, toHex, trustStepsMax, type Bytes } from '../base/index.ts'
-import { encodeStatement, STATEMENT, type AuthId } from '../records/index.ts'
-import type { AnyKnown, Believed, Held } from '../trust/index.ts'
+import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
+import { trustStepsMax } from '../base/limits.ts'
+import { encodeStatement, STATEMENT } from '../records/authority/statement.ts'
+import type { AuthId } from '../records/frames/authority.ts'
+import type { Believed, Held } from '../trust/belief/believed.ts'
+import type { AnyKnown } from '../trust/belief/known.ts'
 
 /** Ids remembered as asked in vain; then all are forgotten, which only costs asking again. */
 const triedMax = 4_096

@@ -1,4 +1,4 @@
-import type { Facts } from '../base/index.ts'
+import type { Facts } from '../base/errors.ts'
 
 /** What the control socket answers from: the node, seen from a person's side. */
 export interface Controlled {

@@ -1,5 +1,6 @@
 import { request, type IncomingMessage } from 'node:http'
-import { EXIT, OtaError, type Code } from '../base/index.ts'
+import { EXIT, type Code } from '../base/codes.ts'
+import { OtaError } from '../base/errors.ts'
 
 /** A daemon that does not answer in this time is as good as none. */
 const answerWithinMs = 10_000

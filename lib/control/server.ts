@@ -1,6 +1,9 @@
 import { rm } from 'node:fs/promises'
 import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
-import { EXIT, fromText, isOtaError, OtaError, socketLineBytesMax } from '../base/index.ts'
+import { fromText } from '../base/bytes.ts'
+import { EXIT } from '../base/codes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import { socketLineBytesMax } from '../base/limits.ts'
 import { Life } from '../base/life.ts'
 import type { Controlled } from './api.ts'
 

@@ -1,5 +1,5 @@
-import { PPM } from '../base/index.ts'
-import type { Policy } from '../records/index.ts'
+import { PPM } from '../base/units.ts'
+import type { Policy } from '../records/authority/policy.ts'
 import { senderLine, shareBound, type U64 } from './draws.ts'
 
 export type Arm = 'treated' | 'control'

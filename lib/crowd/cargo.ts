@@ -1,4 +1,4 @@
-import { compareOrder } from '../trust/index.ts'
+import { compareOrder } from '../trust/belief/order.ts'
 import type { Panels } from './panel/panels.ts'
 import type { SetView } from './ports.ts'
 import type { CensusBook } from './sets/census-book.ts'

@@ -1,5 +1,8 @@
-import { alloc, copy, equal, fromText, PPM, toBigInt, type Bytes } from '../base/index.ts'
-import { draw64, draws64, hash, hash128, ManyHashes } from '../trust/index.ts'
+import { alloc, copy, equal, fromText, toBigInt, type Bytes } from '../base/bytes.ts'
+import { PPM } from '../base/units.ts'
+import { draw64, draws64 } from '../trust/draw.ts'
+import { hash, hash128 } from '../trust/hash.ts'
+import { ManyHashes } from '../trust/many/hashes.ts'
 
 /** A rank or place: the first eight bytes of a hash, big-endian. */
 export type U64 = bigint

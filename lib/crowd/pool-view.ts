@@ -1,5 +1,5 @@
-import type { Bytes } from '../base/index.ts'
-import type { Evidence } from '../records/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Evidence } from '../records/evidence/evidence.ts'
 import type { Attestations, Brakes, Claim, Endorsement, Freshness } from './acts/types.ts'
 import type { CensusEstimate } from './sets/census-book.ts'
 import type { Member } from './sets/census.ts'

@@ -1,5 +1,6 @@
-import type { Bytes, Code } from '../base/index.ts'
-import type { SetRef } from '../records/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import type { SetRef } from '../records/frames/set-ref.ts'
 
 export type { SetRef }
 

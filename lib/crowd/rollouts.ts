@@ -1,14 +1,12 @@
-import { DAY, HOUR, toHex, type Bytes } from '../base/index.ts'
-import { strataOf, type Policy } from '../records/index.ts'
-import {
-  admittedReleases,
-  compareOrder,
-  excludedKeys,
-  releaseSeed,
-  resumeNumber,
-  type Believed,
-  type KnownRelease
-} from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { DAY, HOUR } from '../base/units.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { strataOf } from '../records/authority/strata.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { releaseSeed } from '../trust/belief/drawers.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { admittedReleases, compareOrder } from '../trust/belief/order.ts'
+import { excludedKeys, resumeNumber } from '../trust/views/permission.ts'
 import { bandsOf, type Bands } from './bands.ts'
 import type { Lottery } from './draws.ts'
 import type { PoolSeat } from './sets/seats.ts'

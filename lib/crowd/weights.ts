@@ -1,4 +1,5 @@
-import { PPM, toHex, type Bytes } from '../base/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { PPM } from '../base/units.ts'
 import { stageOf } from './bands.ts'
 import { placeOf, type U64 } from './draws.ts'
 import { lagIn, type Rollout } from './rollouts.ts'

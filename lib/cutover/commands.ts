@@ -1,4 +1,5 @@
-import type { Pair, Pointer, QuarantineWhy, ReleaseName } from '../records/index.ts'
+import type { QuarantineWhy } from '../records/journal-line.ts'
+import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 import type { Insistence, SlotName, Verdicts } from './state.ts'
 

@@ -1,4 +1,4 @@
-import type { ReleaseName } from '../records/index.ts'
+import type { ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 import type { HandoverPlan, SlotName, Verdict } from './state.ts'
 

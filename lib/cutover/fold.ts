@@ -1,5 +1,6 @@
-import { unreachable } from '../base/index.ts'
-import type { EdgeLine, JournalDraft, Pointer } from '../records/index.ts'
+import { unreachable } from '../base/assert.ts'
+import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
+import type { Pointer } from '../records/pointer.ts'
 import { isAgain } from './edges/op.ts'
 import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './reasons.ts'

@@ -1,10 +1,6 @@
-import { DAY, HOUR, MINUTE } from '../base/index.ts'
-import type {
-  QuarantineLine,
-  QuarantineWhy,
-  ReleaseName,
-  UnquarantineLine
-} from '../records/index.ts'
+import { DAY, HOUR, MINUTE } from '../base/units.ts'
+import type { QuarantineLine, QuarantineWhy, UnquarantineLine } from '../records/journal-line.ts'
+import type { ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 import type { Quarantine, State } from './state.ts'
 

@@ -1,5 +1,5 @@
-import type { Code } from '../base/index.ts'
-import type { QuarantineWhy } from '../records/index.ts'
+import type { Code } from '../base/codes.ts'
+import type { QuarantineWhy } from '../records/journal-line.ts'
 
 /** Why an attempt ended. The column says whom it counts against; null leaves no quarantine. */
 const WHY = {

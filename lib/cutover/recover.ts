@@ -1,4 +1,5 @@
-import type { JournalDraft, Pointer } from '../records/index.ts'
+import type { JournalDraft } from '../records/journal-line.ts'
+import type { Pointer } from '../records/pointer.ts'
 import { empty, takeBack } from './edges/back.ts'
 import { applyLine, emptyState, pointerIn } from './fold.ts'
 import { bothSpeak, serveAgain } from './edges/handover.ts'

@@ -1,4 +1,5 @@
-import type { OpStateName, Pair, Pointer, QuarantineWhy, ReleaseName } from '../records/index.ts'
+import type { OpStateName, QuarantineWhy } from '../records/journal-line.ts'
+import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 
 export type SlotName = 'a' | 'b'

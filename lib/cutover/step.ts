@@ -1,4 +1,4 @@
-import { assert, unreachable } from '../base/index.ts'
+import { assert, unreachable } from '../base/assert.ts'
 import { restart } from './edges/again.ts'
 import { advance, dropEarly, fail, halted, retryFetch, sealed, want } from './edges/forward.ts'
 import { proceedBack } from './edges/back.ts'
@@ -17,7 +17,7 @@ import {
   liftedByYes,
   previousStaysMs
 } from './quarantine.ts'
-import type { ReleaseName } from '../records/index.ts'
+import type { ReleaseName } from '../records/pointer.ts'
 import type { Event, FromOutside, Rehearsed } from './events.ts'
 import type { State } from './state.ts'
 import { letGo, tick } from './edges/tick.ts'

@@ -1,19 +1,12 @@
 import Hypercore from 'hypercore'
-import {
-  alloc,
-  assert,
-  equal,
-  fromHex,
-  fromText,
-  MIB,
-  OtaError,
-  toHex,
-  toText
-} from '../base/index.ts'
-import type { Bytes, Dice, Disk } from '../base/index.ts'
-import { CoreHasher } from '../artifact/index.ts'
-import type { CoreRef } from '../records/index.ts'
-import { keyPairFromSeed } from '../trust/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { MIB } from '../base/units.ts'
+import type { Dice, Disk } from '../base/ports.ts'
+import { CoreHasher } from '../artifact/corekey.ts'
+import type { CoreRef } from '../records/authority/release.ts'
+import { keyPairFromSeed } from '../trust/keys.ts'
 import type { Cores } from './cores.ts'
 import { atDoor } from './failure.ts'
 

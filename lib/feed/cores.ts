@@ -1,6 +1,7 @@
 import Hypercore from 'hypercore'
 import type Corestore from 'corestore'
-import { assert, toHex, type Bytes } from '../base/index.ts'
+import { assert } from '../base/assert.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
 import { atDoor } from './failure.ts'
 
 /** The key of the feed that this signer's key pair writes. */

@@ -1,4 +1,5 @@
-import { fromText, toHex, toText, type Bytes, type Disk } from '../base/index.ts'
+import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import type { Disk } from '../base/ports.ts'
 
 /** Why a feed is never opened again. */
 export type Reason = 'fork' | 'junk'

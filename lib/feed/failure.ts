@@ -1,4 +1,5 @@
-import { isOtaError, OtaError, type Code } from '../base/index.ts'
+import type { Code } from '../base/codes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
 
 const couldNotWrite = 'the core store could not write'
 

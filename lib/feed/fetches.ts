@@ -1,5 +1,6 @@
-import type { Clock, Dice, Log, OtaError } from '../base/index.ts'
-import type { CoreRef } from '../records/index.ts'
+import type { OtaError } from '../base/errors.ts'
+import type { Clock, Dice, Log } from '../base/ports.ts'
+import type { CoreRef } from '../records/authority/release.ts'
 import type { Cores } from './cores.ts'
 import { Fetch } from './fetch.ts'
 import type { Mirrors } from './mirror/mirrors.ts'

@@ -1,18 +1,10 @@
 import Hypercore from 'hypercore'
 import type Corestore from 'corestore'
-import {
-  equal,
-  feedBlockBytesMax,
-  fromHex,
-  fromText,
-  OtaError,
-  toHex,
-  toText,
-  type Bytes,
-  type Clock,
-  type Disk
-} from '../base/index.ts'
-import type { KeyPair } from '../trust/index.ts'
+import { equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { feedBlockBytesMax } from '../base/limits.ts'
+import type { Clock, Disk } from '../base/ports.ts'
+import type { KeyPair } from '../trust/keys.ts'
 import { atDoor } from './failure.ts'
 
 /** How often peers are looked over while their lengths are asked for. */

@@ -1,7 +1,9 @@
 import type Hypercore from 'hypercore'
-import { SECOND, toHex, type Bytes, type Clock } from '../base/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Clock } from '../base/ports.ts'
+import { SECOND } from '../base/units.ts'
 import { inBackground } from '../base/life.ts'
-import type { CoreRef } from '../records/index.ts'
+import type { CoreRef } from '../records/authority/release.ts'
 import type { Cores } from './cores.ts'
 
 /** A whole copy shows itself on every connection for so long. */

@@ -1,5 +1,6 @@
-import { SECOND, type Clock } from '../base/index.ts'
-import type { Route } from '../artifact/index.ts'
+import type { Clock } from '../base/ports.ts'
+import { SECOND } from '../base/units.ts'
+import type { Route } from '../artifact/route.ts'
 import type { Fetch, Need } from './fetch.ts'
 import { Pace } from './peers/pace.ts'
 

@@ -1,4 +1,4 @@
-import { DAY, MINUTE } from '../base/index.ts'
+import { DAY, MINUTE } from '../base/units.ts'
 
 /** Time without a sign of life, peers being there, after which a feed is dead. */
 const deadAfterMs = 7 * DAY

@@ -1,4 +1,6 @@
-import { fromText, HOUR, toHex, toText, type Bytes, type Disk } from '../base/index.ts'
+import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
+import type { Disk } from '../base/ports.ts'
+import { HOUR } from '../base/units.ts'
 import { alive, beat, type Look, type Pulse } from './pulse.ts'
 
 /** Silence is written down as often: a restart may forget so much of it. */

@@ -1,7 +1,9 @@
 import type Hypercore from 'hypercore'
 import type Corestore from 'corestore'
-import { copy, feedBlockBytesMax, feedJunkBlocksMax } from '../base/index.ts'
-import type { Bytes, Clock, Code } from '../base/index.ts'
+import { copy, type Bytes } from '../base/bytes.ts'
+import { feedBlockBytesMax, feedJunkBlocksMax } from '../base/limits.ts'
+import type { Code } from '../base/codes.ts'
+import type { Clock } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
 import { translated } from './failure.ts'
 

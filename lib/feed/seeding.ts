@@ -1,6 +1,6 @@
-import { fromText, type Bytes } from '../base/index.ts'
-import type { CoreRef } from '../records/index.ts'
-import { hash } from '../trust/index.ts'
+import { fromText, type Bytes } from '../base/bytes.ts'
+import type { CoreRef } from '../records/authority/release.ts'
+import { hash } from '../trust/hash.ts'
 
 /**
  * How much a node carries for others. `full`: every tree it installs, large ones by ticket;

@@ -1,4 +1,4 @@
-import type { Log } from '../base/index.ts'
+import type { Log } from '../base/ports.ts'
 
 /**
  * hypercore prints a conflict with `console.log`. A command that promises JSON shares that stdout,

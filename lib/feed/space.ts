@@ -1,6 +1,8 @@
-import { formatSize, MIB, OtaError, SECOND, type Clock, type Disk } from '../base/index.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Clock, Disk } from '../base/ports.ts'
+import { formatSize, MIB, SECOND } from '../base/units.ts'
 import { inBackground } from '../base/life.ts'
-import type { Artifact } from '../records/index.ts'
+import type { Artifact } from '../records/authority/release.ts'
 
 /** While bytes come, the disk is looked at so often. */
 const lookEveryMs = 2 * SECOND

@@ -1,6 +1,7 @@
 import type Corestore from 'corestore'
 import type { BlockMessage, HypercorePeer, InnerCore } from 'hypercore'
-import { KIB, SECOND, type Clock } from '../base/index.ts'
+import type { Clock } from '../base/ports.ts'
+import { KIB, SECOND } from '../base/units.ts'
 import { inBackground } from '../base/life.ts'
 
 /** How often it is looked whether more may be sent. */

@@ -1,4 +1,6 @@
-import { HOUR, MINUTE, toHex, type Bytes, type Clock } from '../base/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Clock } from '../base/ports.ts'
+import { HOUR, MINUTE } from '../base/units.ts'
 
 /** Rejects within `windowMs` that end in a ban. */
 const rejectsMax = 3

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/index.ts'
+import type { Clock } from '../base/ports.ts'
 
 export interface Rate {
   /** Tokens at the start and at most. */

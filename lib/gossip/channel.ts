@@ -1,7 +1,7 @@
 import Protomux, { type Encoding, type Message, type MuxChannel } from 'protomux'
-import { alloc, concat, copy, fromText, type Bytes } from '../base/index.ts'
+import { alloc, concat, copy, fromText, type Bytes } from '../base/bytes.ts'
 import { inBackground } from '../base/life.ts'
-import { FRAME, type FrameNumber } from '../records/index.ts'
+import { FRAME, type FrameNumber } from '../records/frames/index.ts'
 
 const protocol = 'upswell/gossip/1'
 /** Frames waiting for a slow peer, beyond which evidence is shed. */

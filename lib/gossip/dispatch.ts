@@ -1,21 +1,10 @@
-import type { Bytes } from '../base/index.ts'
-import {
-  decodeAuthIds,
-  decodeAuthWant,
-  decodeBehind,
-  decodeBuckets,
-  decodeData,
-  decodeExchange,
-  decodeHave,
-  decodeHeads,
-  decodeIds,
-  decodePush,
-  decodeRuns,
-  decodeSums,
-  decodeWant,
-  FRAME,
-  type FrameNumber
-} from '../records/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { decodeAuthIds, decodeAuthWant, decodeHeads } from '../records/frames/authority.ts'
+import { decodeHave, decodePush, decodeWant } from '../records/frames/evidence.ts'
+import { FRAME, type FrameNumber } from '../records/frames/index.ts'
+import { decodeData, decodeExchange } from '../records/frames/link.ts'
+import { decodeBehind, decodeRuns } from '../records/frames/standing.ts'
+import { decodeBuckets, decodeIds, decodeSums } from '../records/frames/walk.ts'
 import type { Data } from './data/data.ts'
 import type { Exchange } from './exchange.ts'
 import type { Peer } from './peer.ts'

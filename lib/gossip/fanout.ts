@@ -1,4 +1,4 @@
-import { SECOND } from '../base/index.ts'
+import { SECOND } from '../base/units.ts'
 
 /**
  * How far a statement goes from each node that takes it. Simulated for 10,000 to a million nodes

@@ -1,4 +1,4 @@
-import type { Clock } from '../base/index.ts'
+import type { Clock } from '../base/ports.ts'
 
 /** Timers that end with their owner. */
 export class Later {

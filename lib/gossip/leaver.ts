@@ -1,4 +1,5 @@
-import { peersOutMax, type Dice } from '../base/index.ts'
+import { peersOutMax } from '../base/limits.ts'
+import type { Dice } from '../base/ports.ts'
 import { pick } from './pick.ts'
 
 /** So many peers of our choice, and others wait for a place: hyperswarm dials no more by lookup. */

@@ -1,25 +1,12 @@
 import type { Connection } from 'hyperswarm'
-import {
-  copy,
-  frameBytesMax,
-  HOUR,
-  isOtaError,
-  SECOND,
-  toHex,
-  type Bytes,
-  type Code
-} from '../base/index.ts'
-import {
-  BYE,
-  decodeBye,
-  decodeHello,
-  encodeExchange,
-  encodeHello,
-  exchangeMax,
-  FRAME,
-  type FrameNumber,
-  type Hello
-} from '../records/index.ts'
+import { copy, toHex, type Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { frameBytesMax } from '../base/limits.ts'
+import { HOUR, SECOND } from '../base/units.ts'
+import { decodeHello, encodeHello, type Hello } from '../records/frames/hello.ts'
+import { FRAME, type FrameNumber } from '../records/frames/index.ts'
+import { BYE, decodeBye, encodeExchange, exchangeMax } from '../records/frames/link.ts'
 import { Bans } from './bans.ts'
 import { Channel } from './channel.ts'
 import { Later } from './later.ts'

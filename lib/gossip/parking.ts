@@ -1,4 +1,6 @@
-import { MINUTE, type Bytes, type Clock } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Clock } from '../base/ports.ts'
+import { MINUTE } from '../base/units.ts'
 
 /** Statements that may make sense in a moment. */
 const parkedMax = 64

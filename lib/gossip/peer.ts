@@ -1,16 +1,14 @@
-import { toHex, type Bytes, type Clock } from '../base/index.ts'
-import {
-  encodeBye,
-  FRAME,
-  setKey,
-  type FrameNumber,
-  type Heads,
-  type Hello,
-  type Running
-} from '../records/index.ts'
-import { hash, hash128, toShortName } from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Clock } from '../base/ports.ts'
+import type { Heads } from '../records/frames/authority.ts'
+import type { Hello, Running } from '../records/frames/hello.ts'
+import { FRAME, type FrameNumber } from '../records/frames/index.ts'
+import { encodeBye } from '../records/frames/link.ts'
+import { setKey } from '../records/frames/set-ref.ts'
+import { hash, hash128 } from '../trust/hash.ts'
+import { toShortName } from '../trust/names.ts'
 import { linkKeyInput, type Channel } from './channel.ts'
-import type { SetView } from '../crowd/index.ts'
+import type { SetView } from '../crowd/ports.ts'
 import type { PeerVerdict } from './versions/verdict.ts'
 
 /**

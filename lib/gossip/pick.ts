@@ -1,4 +1,4 @@
-import type { Dice } from '../base/index.ts'
+import type { Dice } from '../base/ports.ts'
 
 /** `count` different entries drawn without order, all of them if there are not more. */
 export function pick<T>(dice: Dice, from: readonly T[], count: number): T[] {

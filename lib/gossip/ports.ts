@@ -1,7 +1,8 @@
-import type { Bytes, Clock, Dice, Log } from '../base/index.ts'
-import type { EvidencePool, SetRef } from '../crowd/index.ts'
-import type { AuthId, Heads } from '../records/index.ts'
-import type { Verdict } from '../trust/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Clock, Dice, Log } from '../base/ports.ts'
+import type { EvidencePool, SetRef } from '../crowd/ports.ts'
+import type { AuthId, Heads } from '../records/frames/authority.ts'
+import type { Verdict } from '../trust/intake/admit.ts'
 import type { Traffic } from './traffic.ts'
 
 /** The authority set, as far as a channel needs it. */

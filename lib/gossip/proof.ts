@@ -1,13 +1,10 @@
-import { concat, equal, fromText, isOtaError, type Bytes } from '../base/index.ts'
-import {
-  decodeMembership,
-  decodeProof,
-  encodeProof,
-  FRAME,
-  HELLO_ROLE,
-  type Proof
-} from '../records/index.ts'
-import { sign, verify, type KeyPair } from '../trust/index.ts'
+import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeMembership } from '../records/authority/membership.ts'
+import { HELLO_ROLE } from '../records/frames/hello.ts'
+import { FRAME } from '../records/frames/index.ts'
+import { decodeProof, encodeProof, type Proof } from '../records/frames/link.ts'
+import { sign, verify, type KeyPair } from '../trust/keys.ts'
 import type { Peer } from './peer.ts'
 import type { Hub } from './ports.ts'
 

@@ -1,6 +1,10 @@
-import { alloc, equal, isOtaError } from '../base/index.ts'
-import { decodeMembership, type Heads } from '../records/index.ts'
-import { authorityDigest, verifyMembership, type Believed } from '../trust/index.ts'
+import { alloc, equal } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { decodeMembership } from '../records/authority/membership.ts'
+import type { Heads } from '../records/frames/authority.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { verifyMembership } from '../trust/membership.ts'
+import { authorityDigest } from '../trust/views/digest.ts'
 import type { AuthoritySource } from './ports.ts'
 
 /** The room of the authority set, as far as a channel uses it. */

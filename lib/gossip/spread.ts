@@ -1,24 +1,16 @@
+import { fromHex, toHex, type Bytes } from '../base/bytes.ts'
 import {
   evidenceBytesMax,
   frameBytesMax,
   frameStatementsMax,
-  fromHex,
-  SECOND,
-  toHex,
   verifyPerPeerPerSecondMax,
-  verifyPerSecondMax,
-  type Bytes
-} from '../base/index.ts'
-import type { Offer } from '../crowd/index.ts'
-import {
-  encodeHave,
-  encodePush,
-  FRAME,
-  fromSetKey,
-  haveMax,
-  setKey,
-  type Have
-} from '../records/index.ts'
+  verifyPerSecondMax
+} from '../base/limits.ts'
+import { SECOND } from '../base/units.ts'
+import type { Offer } from '../crowd/ports.ts'
+import { encodeHave, encodePush, haveMax, type Have } from '../records/frames/evidence.ts'
+import { FRAME } from '../records/frames/index.ts'
+import { fromSetKey, setKey } from '../records/frames/set-ref.ts'
 import { Bucket } from './bucket.ts'
 import { FANOUT } from './fanout.ts'
 import { Later } from './later.ts'

@@ -1,7 +1,8 @@
-import { equal, PPM, type Bytes } from '../base/index.ts'
-import { setKey } from '../records/index.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
+import { PPM } from '../base/units.ts'
+import { setKey } from '../records/frames/set-ref.ts'
 import type { Peer } from './peer.ts'
-import type { SetView } from '../crowd/index.ts'
+import type { SetView } from '../crowd/ports.ts'
 import type { Round } from './walk/walk.ts'
 
 /** Peers that must agree that something is missing, before it counts as missing. */

@@ -1,19 +1,13 @@
 import type { Connection } from 'hyperswarm'
-import {
-  alloc,
-  MINUTE,
-  peersInMax,
-  SECOND,
-  type Bytes,
-  type Clock,
-  type Dice,
-  type Facts,
-  type Log
-} from '../base/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import type { Facts } from '../base/errors.ts'
+import { peersInMax } from '../base/limits.ts'
+import type { Clock, Dice, Log } from '../base/ports.ts'
+import { MINUTE, SECOND } from '../base/units.ts'
 import { Life } from '../base/life.ts'
-import type { Offer } from '../crowd/index.ts'
-import { wireVersions } from '../records/index.ts'
-import { keyPairFromSeed, type KeyPair } from '../trust/index.ts'
+import type { Offer } from '../crowd/ports.ts'
+import { wireVersions } from '../records/frames/standing.ts'
+import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { parsePeer } from './door/address.ts'
 import { Data } from './data/data.ts'
 import { Streams, type StreamListener } from './data/streams.ts'

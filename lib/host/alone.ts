@@ -7,7 +7,9 @@ import {
   readdirSync,
   readlinkSync
 } from 'node:fs'
-import { alloc, MIB, type Bytes, type Disk } from '../base/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import type { Disk } from '../base/ports.ts'
+import { MIB } from '../base/units.ts'
 import { Cloner, type Names } from './clone.ts'
 import { absent, inOrder, realDisk, toRead, toStat } from './disk.ts'
 import { onDisk } from './failure.ts'

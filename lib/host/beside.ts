@@ -1,5 +1,6 @@
-import { unreachable } from '../base/index.ts'
-import type { Command, Event } from '../cutover/index.ts'
+import { unreachable } from '../base/assert.ts'
+import type { Command } from '../cutover/commands.ts'
+import type { Event } from '../cutover/events.ts'
 import type { Rehearsal, RehearsalCommand } from './shadow/rehearsal.ts'
 import type { StateCommand, StateWork } from './state/work.ts'
 

@@ -1,6 +1,7 @@
 import { read } from 'node:fs'
 import { promisify } from 'node:util'
-import { OtaError, alloc, concat, type Bytes } from '../base/index.ts'
+import { alloc, concat, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 import { errnoOf } from './failure.ts'
 
 const readFd = promisify(read)

@@ -1,5 +1,6 @@
 import { randomFillSync } from 'node:crypto'
-import { alloc, type Dice } from '../base/index.ts'
+import { alloc } from '../base/bytes.ts'
+import type { Dice } from '../base/ports.ts'
 
 /** The operating system's dice; `next` has 48 random bits. */
 export function realDice(): Dice {

@@ -1,7 +1,8 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { alloc, compare, fromText, plain, type Bytes, type Disk, type Stat } from '../base/index.ts'
+import { alloc, compare, fromText, plain, type Bytes } from '../base/bytes.ts'
+import type { Disk, Stat } from '../base/ports.ts'
 import { Cloner } from './clone.ts'
 import { errnoOf, onDisk } from './failure.ts'
 

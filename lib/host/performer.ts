@@ -1,16 +1,30 @@
 import { constants } from 'node:fs'
 import { access } from 'node:fs/promises'
 import { join, resolve } from 'node:path'
-import { isOtaError, OtaError, type Bytes, type Code, type Disk, type Log } from '../base/index.ts'
-import { verifyTree } from '../artifact/index.ts'
-import type { Command, Event, Reason } from '../cutover/index.ts'
-import { encodePointer, type Pair, type Pointer, type StateBefore } from '../records/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import { verifyTree } from '../artifact/verify.ts'
+import type { Command } from '../cutover/commands.ts'
+import type { Event } from '../cutover/events.ts'
+import type { Reason } from '../cutover/reasons.ts'
+import type { StateBefore } from '../records/ota-json/change.ts'
+import { encodePointer, type Pair, type Pointer } from '../records/pointer.ts'
 import type { Home } from './files/home.ts'
 import { environment, filler } from './app/environment.ts'
 import { isSameCode, layParams, restartForParams } from './app/params.ts'
-import { makeRunSpec, meetRunSpec, readOtaJson, readRunSpec } from './app/runspec.ts'
-import { writeRunSpec } from './app/runspec.ts'
-import type { Deadlines, Facts, LocalApp, RunSpec } from './app/runspec.ts'
+import {
+  makeRunSpec,
+  meetRunSpec,
+  readOtaJson,
+  readRunSpec,
+  writeRunSpec,
+  type Deadlines,
+  type Facts,
+  type LocalApp,
+  type RunSpec
+} from './app/runspec.ts'
 import { runLocalHook } from './state/local-hook.ts'
 import { planOf } from './state/plan.ts'
 

@@ -1,7 +1,9 @@
-import { toHex, type Bytes, type Code, type Facts } from '../base/index.ts'
-import type { Command } from '../cutover/index.ts'
-import type { Decision } from '../rollout/index.ts'
-import { toName } from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import type { Facts } from '../base/errors.ts'
+import type { Command } from '../cutover/commands.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import { toName } from '../trust/names.ts'
 
 /** One event for those who listen. */
 export interface Told {

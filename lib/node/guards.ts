@@ -1,6 +1,7 @@
-import type { Code } from '../base/index.ts'
-import { firstAgainst, judgedOf, standings, type Moment } from '../rollout/index.ts'
-import type { KnownRelease } from '../trust/index.ts'
+import type { Code } from '../base/codes.ts'
+import { firstAgainst, standings, type Moment } from '../rollout/decide/against.ts'
+import { judgedOf } from '../rollout/decide/facts.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
 
 /** What is asked again before the bytes of a release are unpacked, and before it takes charge. */
 export type Guarded =

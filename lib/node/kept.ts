@@ -1,14 +1,9 @@
-import {
-  concat,
-  equal,
-  fromText,
-  isOtaError,
-  type Bytes,
-  type Disk,
-  type Log
-} from '../base/index.ts'
-import type { Kept, Pool } from '../crowd/index.ts'
-import { hash } from '../trust/index.ts'
+import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import type { Kept } from '../crowd/acts/types.ts'
+import type { Pool } from '../crowd/pool.ts'
+import { hash } from '../trust/hash.ts'
 
 const magic = fromText('upswell/evidence/1\n')
 const hashBytes = 32

@@ -1,19 +1,13 @@
-import type { Bytes } from '../base/index.ts'
-import { dueMs } from '../cutover/index.ts'
-import {
-  decide,
-  draftVote,
-  emptyMemory,
-  mayPause,
-  restartAgainst,
-  wishAgainst,
-  type Ballot,
-  type Condition,
-  type DecideInput,
-  type Decision,
-  type RolloutMemory
-} from '../rollout/index.ts'
-import { toName } from '../trust/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { dueMs } from '../cutover/edges/tick.ts'
+import { draftVote, type Ballot } from '../rollout/assent/ballot.ts'
+import { decide } from '../rollout/decide/decide.ts'
+import type { Condition, Decision } from '../rollout/decide/decision.ts'
+import type { DecideInput } from '../rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
+import { mayPause, wishAgainst } from '../rollout/decide/operator.ts'
+import { restartAgainst } from '../rollout/stages/restart.ts'
+import { toName } from '../trust/names.ts'
 import { changesOf } from './changes.ts'
 import type { Eras } from './eras/eras.ts'
 import type { Guarded } from './guards.ts'

@@ -1,13 +1,13 @@
-import { isAgain, mayRestart, type Event, type State } from '../cutover/index.ts'
-import type { Act, Decision } from '../rollout/index.ts'
-import {
-  compareOrder,
-  fromName,
-  refusals,
-  releaseOf,
-  toName,
-  type Believed
-} from '../trust/index.ts'
+import { mayRestart } from '../cutover/edges/again.ts'
+import { isAgain } from '../cutover/edges/op.ts'
+import type { Event } from '../cutover/events.ts'
+import type { State } from '../cutover/state.ts'
+import type { Act, Decision } from '../rollout/decide/decision.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { compareOrder } from '../trust/belief/order.ts'
+import { releaseOf } from '../trust/belief/settle.ts'
+import { fromName, toName } from '../trust/names.ts'
+import { refusals } from '../trust/views/permission.ts'
 
 /**
  * What the upgrade machine is told after a decision, in order. Nothing is told that it knows: an

@@ -1,6 +1,8 @@
-import { equal } from '../base/index.ts'
-import { behindText } from '../rollout/index.ts'
-import { releaseOf, toName, type KnownRelease } from '../trust/index.ts'
+import { equal } from '../base/bytes.ts'
+import { behindText } from '../rollout/decide/behind.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { releaseOf } from '../trust/belief/settle.ts'
+import { toName } from '../trust/names.ts'
 import type { Shown } from './shown.ts'
 import type { QueuedView } from './views.ts'
 

@@ -1,12 +1,11 @@
-import { fromText, HOUR, isOtaError, toText, type Disk, type Log } from '../base/index.ts'
-import {
-  bucketOf,
-  rateBucketOf,
-  Sketch,
-  type Measured,
-  type MetricSpec,
-  type RolloutMemory
-} from '../rollout/index.ts'
+import { fromText, toText } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
+import { HOUR } from '../base/units.ts'
+import type { Measured } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { bucketOf, rateBucketOf, Sketch } from '../rollout/gate/sketch.ts'
+import type { MetricSpec } from '../rollout/plan/extras.ts'
 
 /** One number that the app reported of itself. */
 export interface Reading {

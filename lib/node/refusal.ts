@@ -1,4 +1,5 @@
-import { OtaError, type Code } from '../base/index.ts'
+import type { Code } from '../base/codes.ts'
+import { OtaError } from '../base/errors.ts'
 import type { ConditionView, WhyView } from './views.ts'
 
 /** What the conditions do not say apart. */

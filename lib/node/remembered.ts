@@ -1,7 +1,10 @@
-import { isAgain, whyOf } from '../cutover/index.ts'
-import type { Reason, Report, Step, Verdicts } from '../cutover/index.ts'
-import type { Cause } from '../records/index.ts'
-import type { Restarted } from '../rollout/index.ts'
+import { isAgain } from '../cutover/edges/op.ts'
+import { whyOf, type Reason } from '../cutover/reasons.ts'
+import type { Report } from '../cutover/commands.ts'
+import type { Step } from '../cutover/edges/turn.ts'
+import type { Verdicts } from '../cutover/state.ts'
+import type { Cause } from '../records/evidence/evidence.ts'
+import type { Restarted } from '../rollout/decide/input.ts'
 
 /** This node as a treated one: since when, and how it fares. */
 export interface Treatment {

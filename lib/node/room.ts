@@ -1,4 +1,4 @@
-import { SECOND } from '../base/index.ts'
+import { SECOND } from '../base/units.ts'
 import type { Hands } from './hands.ts'
 
 /** Full disks are looked at so often: what a state would take has to be measured for it. */

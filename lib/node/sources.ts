@@ -1,5 +1,6 @@
-import { MINUTE, toHex, type Bytes } from '../base/index.ts'
-import type { Believed } from '../trust/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { MINUTE } from '../base/units.ts'
+import type { Believed } from '../trust/belief/believed.ts'
 
 /** Peers or feeds that must agree on the newest trust before a first install without checkpoint. */
 const peersAgreeing = 4

@@ -1,18 +1,19 @@
-import { EXIT, MINUTE, toHex, type Code } from '../base/index.ts'
-import { aheadMsMax } from '../crowd/index.ts'
-import { wireVersions } from '../records/index.ts'
-import { codeOf, isCrashLoop, type State } from '../cutover/index.ts'
-import type { LauncherView } from '../host/index.ts'
-import { isClockOff, type Decision, type Moment } from '../rollout/index.ts'
-import {
-  equalNumbers,
-  expired,
-  fromName,
-  refusals,
-  releaseOf,
-  toName,
-  type Believed
-} from '../trust/index.ts'
+import { toHex } from '../base/bytes.ts'
+import { EXIT, type Code } from '../base/codes.ts'
+import { MINUTE } from '../base/units.ts'
+import { skewMs as aheadMsMax } from '../crowd/answers.ts'
+import { wireVersions } from '../records/frames/standing.ts'
+import { isCrashLoop } from '../cutover/keepalive.ts'
+import { codeOf } from '../cutover/reasons.ts'
+import type { State } from '../cutover/state.ts'
+import type { LauncherView } from '../host/launcher/config.ts'
+import { isClockOff, type Moment } from '../rollout/decide/against.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { equalNumbers } from '../trust/belief/order.ts'
+import { expired, releaseOf } from '../trust/belief/settle.ts'
+import { fromName, toName } from '../trust/names.ts'
+import { refusals } from '../trust/views/permission.ts'
 import { assentView } from './assent/view.ts'
 import { queuedView } from './queued.ts'
 import type { Remembered } from './remembered.ts'

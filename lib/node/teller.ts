@@ -1,4 +1,6 @@
-import type { Code, Facts, Log } from '../base/index.ts'
+import type { Code } from '../base/codes.ts'
+import type { Facts } from '../base/errors.ts'
+import type { Log } from '../base/ports.ts'
 
 export type Listener = (event: string, facts: Facts) => void
 

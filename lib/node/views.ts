@@ -1,5 +1,7 @@
-import type { Code } from '../base/index.ts'
-import type { Condition, EraDate, EraPhase } from '../rollout/index.ts'
+import type { Code } from '../base/codes.ts'
+import type { Condition } from '../rollout/decide/decision.ts'
+import type { EraPhase } from '../rollout/eras/step.ts'
+import type { EraDate } from '../rollout/eras/table.ts'
 
 /**
  * What a node says about itself, as plain JSON values: ids are whole z32 names, times unix

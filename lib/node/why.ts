@@ -1,17 +1,19 @@
-import { equal, isOtaError, PPM, SECOND, toHex, type Bytes } from '../base/index.ts'
-import { placeOf } from '../crowd/index.ts'
-import { codeOf, type Op } from '../cutover/index.ts'
-import { judgedOf, standings, waypoints, type AgainstId, type Answer } from '../rollout/index.ts'
-import {
-  compareOrder,
-  drawProof,
-  fromName,
-  releaseOf,
-  releaseSeed,
-  toName,
-  type Believed,
-  type KnownRelease
-} from '../trust/index.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { isOtaError } from '../base/errors.ts'
+import { PPM, SECOND } from '../base/units.ts'
+import { placeOf } from '../crowd/draws.ts'
+import { codeOf } from '../cutover/reasons.ts'
+import type { Op } from '../cutover/state.ts'
+import { standings, type AgainstId, type Answer } from '../rollout/decide/against.ts'
+import { judgedOf } from '../rollout/decide/facts.ts'
+import { waypoints } from '../rollout/decide/waypoints.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { releaseSeed } from '../trust/belief/drawers.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { compareOrder } from '../trust/belief/order.ts'
+import { releaseOf } from '../trust/belief/settle.ts'
+import { fromName, toName } from '../trust/names.ts'
+import { drawProof } from '../trust/views/draw-proof.ts'
 import { queuedView, queueText } from './queued.ts'
 import type { Shown } from './shown.ts'
 import type { ConditionView, FetchView, PlaceView, WhyView } from './views.ts'

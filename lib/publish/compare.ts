@@ -1,5 +1,5 @@
-import { toHex } from '../base/index.ts'
-import type { Manifest, TreeEntry } from '../artifact/index.ts'
+import { toHex } from '../base/bytes.ts'
+import type { Manifest, TreeEntry } from '../artifact/manifest.ts'
 
 /** One entry of a tree, as a person reads it. */
 export interface FileLine {

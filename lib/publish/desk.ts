@@ -1,4 +1,4 @@
-import type { Clock, Dice, Disk } from '../base/index.ts'
+import type { Clock, Dice, Disk } from '../base/ports.ts'
 
 /** Where one key holder keeps what. Every path is absolute. */
 export interface Places {

@@ -1,5 +1,7 @@
-import type { Artifact, Release } from '../records/index.ts'
-import { admittedReleases, compareOrder, type Believed, type KnownRelease } from '../trust/index.ts'
+import type { Artifact, Release } from '../records/authority/release.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { admittedReleases, compareOrder } from '../trust/belief/order.ts'
 import type { Desk } from './desk.ts'
 import { knownManifest } from './pack.ts'
 

@@ -1,5 +1,8 @@
-import { KIB, MIB, equal, fromHex, type Bytes, type Disk } from '../base/index.ts'
-import { packBytes, type Manifest } from '../artifact/index.ts'
+import { equal, fromHex, type Bytes } from '../base/bytes.ts'
+import type { Disk } from '../base/ports.ts'
+import { KIB, MIB } from '../base/units.ts'
+import { packBytes } from '../artifact/encoder.ts'
+import type { Manifest } from '../artifact/manifest.ts'
 
 /** A file that costs every node more than it need. */
 export interface Lint {

@@ -1,16 +1,14 @@
-import { OtaError, equal, fromText, toText, type Bytes } from '../base/index.ts'
-import {
-  decodeManifest,
-  encodeManifest,
-  packBytesHere,
-  packTree,
-  treeDigest,
-  type Manifest,
-  type Pack
-} from '../artifact/index.ts'
-import { decodeOtaJson, decodeParams, keepParams, type OtaJson } from '../records/index.ts'
-import type { Artifact, CoreRef } from '../records/index.ts'
-import { fromName, hash, toName, toShortName } from '../trust/index.ts'
+import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { packBytesHere } from '../artifact/encoder.ts'
+import { decodeManifest, encodeManifest, treeDigest, type Manifest } from '../artifact/manifest.ts'
+import { packTree, type Pack } from '../artifact/pack.ts'
+import { decodeOtaJson } from '../records/ota-json/decode.ts'
+import { decodeParams, keepParams } from '../records/ota-json/params.ts'
+import type { OtaJson } from '../records/ota-json/types.ts'
+import type { Artifact, CoreRef } from '../records/authority/release.ts'
+import { hash } from '../trust/hash.ts'
+import { fromName, toName, toShortName } from '../trust/names.ts'
 import type { Desk } from './desk.ts'
 
 /** A folder that was packed: what a release says of it, and where it lies. */

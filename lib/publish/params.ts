@@ -1,18 +1,18 @@
-import { OtaError, type Bytes } from '../base/index.ts'
-import type { Manifest } from '../artifact/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Manifest } from '../artifact/manifest.ts'
+import type { Release } from '../records/authority/release.ts'
 import {
   changedParams,
   decodeParams,
   keepParams,
   restartFor,
   sameProgram,
-  showParam,
-  type OtaJson,
-  type ParamValues,
-  type Release,
-  type Restart
-} from '../records/index.ts'
-import { toShortName, type Believed } from '../trust/index.ts'
+  showParam
+} from '../records/ota-json/params.ts'
+import type { OtaJson, ParamValues, Restart } from '../records/ota-json/types.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { toShortName } from '../trust/names.ts'
 import { compareManifests, type Difference } from './compare.ts'
 import type { Desk } from './desk.ts'
 import { knownManifest, knownOtaJson, paramsFile } from './pack.ts'

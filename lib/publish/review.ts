@@ -1,21 +1,28 @@
-import { OtaError, equal } from '../base/index.ts'
-import {
-  ROLE,
-  stateFaults,
-  type Artifact,
-  type OtaJson,
-  type Policy,
-  type Recipe,
-  type Release,
-  type Trust
-} from '../records/index.ts'
-import { defaultPolicy } from '../rollout/index.ts'
-import { membersOf, type Believed, type KnownRelease } from '../trust/index.ts'
+import { equal } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import type { Artifact, Release } from '../records/authority/release.ts'
+import { ROLE } from '../records/authority/roles.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import { stateFaults } from '../records/ota-json/change.ts'
+import type { OtaJson } from '../records/ota-json/types.ts'
+import type { Recipe } from '../records/recipe.ts'
+import { defaultPolicy } from '../rollout/plan/defaults.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { membersOf } from '../trust/belief/quorum.ts'
 import { compareManifests, differences, type Difference, type FileChanges } from './compare.ts'
 import type { Desk } from './desk.ts'
 import { lastArtifact, lastBefore } from './last.ts'
-import { keepPack, knownManifest, knownOtaJson, knownParams, matchBuild } from './pack.ts'
-import { readOtaJson, readParams } from './pack.ts'
+import {
+  keepPack,
+  knownManifest,
+  knownOtaJson,
+  knownParams,
+  matchBuild,
+  readOtaJson,
+  readParams
+} from './pack.ts'
 import { reviewParams, type ParamsIn, type ParamsReview } from './params.ts'
 import { knownRecipe } from './source.ts'
 import { spelled } from './spelled.ts'

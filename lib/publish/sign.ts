@@ -1,16 +1,15 @@
-import { OtaError, equal, type Bytes } from '../base/index.ts'
-import {
-  ROLE,
-  encodeEntry,
-  encodeStatement,
-  type Entry,
-  type Member,
-  type Trust
-} from '../records/index.ts'
-import { buildAnchor, drawValues, proofAt, toName } from '../trust/index.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { encodeEntry } from '../records/authority/entries.ts'
+import { ROLE, type Member } from '../records/authority/roles.ts'
+import { encodeStatement, type Entry } from '../records/authority/statement.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import { buildAnchor, drawValues, proofAt } from '../trust/draw.ts'
+import { toName } from '../trust/names.ts'
 import type { Desk } from './desk.ts'
 import { journalSignature, placesOf } from './papers/journal.ts'
-import { listKeys, type KeyInfo, type SigningKey } from './papers/keyfile.ts'
+import type { KeyInfo } from './papers/key-codec.ts'
+import { listKeys, type SigningKey } from './papers/keyfile.ts'
 import { nameOf, type Draft } from './papers/request.ts'
 import { partsOf } from './tally.ts'
 

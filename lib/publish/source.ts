@@ -1,13 +1,8 @@
-import { equal, fromText, toText, type Bytes } from '../base/index.ts'
-import {
-  decodeRecipe,
-  decodeSource,
-  encodeSource,
-  recipeFile,
-  type Recipe,
-  type Source
-} from '../records/index.ts'
-import { hash, toName } from '../trust/index.ts'
+import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
+import { decodeSource, encodeSource, type Source } from '../records/authority/release.ts'
+import { decodeRecipe, recipeFile, type Recipe } from '../records/recipe.ts'
+import { hash } from '../trust/hash.ts'
+import { toName } from '../trust/names.ts'
 import type { Desk } from './desk.ts'
 import { fromLine, toLine } from './papers/line.ts'
 

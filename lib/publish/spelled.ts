@@ -1,5 +1,7 @@
-import { strataOf, unknownInPolicy, type Policy } from '../records/index.ts'
-import { metricsOf, stopsOf } from '../rollout/index.ts'
+import { unknownInPolicy } from '../records/authority/body.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import { strataOf } from '../records/authority/strata.ts'
+import { metricsOf, stopsOf } from '../rollout/plan/extras.ts'
 
 const unread = 'a list that cannot be read: every node holds'
 

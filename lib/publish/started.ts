@@ -1,5 +1,5 @@
-import type { Manifest } from '../artifact/index.ts'
-import type { OtaJson } from '../records/index.ts'
+import type { Manifest } from '../artifact/manifest.ts'
+import type { OtaJson } from '../records/ota-json/types.ts'
 
 /** Endings by which an argument is a program, and not a word for one. */
 const scripts = /\.(c?js|mjs|py|sh|rb|pl|php|jar|wasm)$/

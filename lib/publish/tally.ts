@@ -1,14 +1,12 @@
-import { OtaError, equal, toHex, type Bytes } from '../base/index.ts'
-import {
-  ROLE,
-  decodeEntry,
-  normaliseEntries,
-  type Entry,
-  type Member,
-  type Signature,
-  type Trust
-} from '../records/index.ts'
-import { checkProof, keysOf, verify } from '../trust/index.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { decodeEntry, normaliseEntries } from '../records/authority/entries.ts'
+import { ROLE, type Member } from '../records/authority/roles.ts'
+import type { Entry, Signature } from '../records/authority/statement.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import { keysOf } from '../trust/belief/quorum.ts'
+import { checkProof } from '../trust/draw.ts'
+import { verify } from '../trust/keys.ts'
 import { nameOf, roleNumberOf, type Draft } from './papers/request.ts'
 
 /** The trusts a draft is counted under. */

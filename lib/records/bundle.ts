@@ -1,29 +1,18 @@
+import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 import {
-  alloc,
-  compare,
   coreBlockBytesMax,
   evidenceBytesMax,
-  fromText,
   offlineCoresMax,
   offlinePapersMax,
-  OtaError,
-  statementBytesMax,
-  type Bytes
-} from '../base/index.ts'
+  statementBytesMax
+} from '../base/limits.ts'
 import { decodeBody } from './authority/body.ts'
 import type { CoreRef } from './authority/release.ts'
 import { decodeStatement, STATEMENT } from './authority/statement.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  id,
-  key,
-  list,
-  struct,
-  uint,
-  within,
-  type Codec
-} from './codec/index.ts'
+import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
+import { list } from './codec/lists.ts'
+import { id, key, uint, within } from './codec/values.ts'
 
 /** The first bytes of a bundle; frames follow, and the hash of all of it. */
 export const bundleTag = fromText('upswell/bundle/1')

@@ -1,4 +1,4 @@
-import type { Bytes } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
 
 /**
  * CRC-32 (polynomial 0xEDB88320) as 8 hex digits; "123456789" gives cbf43926. Guards no secrets.

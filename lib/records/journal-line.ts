@@ -1,6 +1,14 @@
-import { OtaError } from '../base/index.ts'
-import { asCount, asRecord, checkPair, checkPointer, isReleaseName } from './pointer.ts'
-import type { Pair, Pointer, ReleaseName } from './pointer.ts'
+import { OtaError } from '../base/errors.ts'
+import {
+  asCount,
+  asRecord,
+  checkPair,
+  checkPointer,
+  isReleaseName,
+  type Pair,
+  type Pointer,
+  type ReleaseName
+} from './pointer.ts'
 
 /** States of an upgrade, named for what is durable, in the order of the way forward. */
 export const OP_STATES = [

@@ -1,5 +1,7 @@
-import { fromText, isOtaError, journalLineBytesMax, OtaError, toText } from '../base/index.ts'
-import { assert, type Bytes } from '../base/index.ts'
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import { journalLineBytesMax } from '../base/limits.ts'
+import { assert } from '../base/assert.ts'
 import { crc32 } from './crc.ts'
 import { checkLine, type JournalDraft, type JournalLine } from './journal-line.ts'
 

@@ -1,4 +1,4 @@
-import { OtaError } from '../base/index.ts'
+import { OtaError } from '../base/errors.ts'
 
 /** Where the files of a mirror lie: below a folder, or below an address that ends in a slash. */
 export type MirrorPlace = Folder | Web

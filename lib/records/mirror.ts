@@ -1,27 +1,12 @@
-import {
-  concat,
-  alloc,
-  coreBlockBytesMax,
-  fromText,
-  offlineCoresMax,
-  offlinePapersMax,
-  OtaError,
-  type Bytes
-} from '../base/index.ts'
+import { concat, alloc, fromText, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import { coreBlockBytesMax, offlineCoresMax, offlinePapersMax } from '../base/limits.ts'
 import type { CoreRef } from './authority/release.ts'
 import { coreRef } from './bundle.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  id,
-  list,
-  struct,
-  tagged,
-  u8,
-  uint,
-  type Codec
-} from './codec/index.ts'
-import type { AuthId } from './frames/index.ts'
+import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
+import { list } from './codec/lists.ts'
+import { id, u8, uint } from './codec/values.ts'
+import type { AuthId } from './frames/authority.ts'
 
 /** What a mirror says it has; each name is that of a file, in z-base-32. */
 export interface MirrorIndex {

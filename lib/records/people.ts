@@ -1,11 +1,5 @@
-import {
-  concat,
-  entryBytesMax,
-  fromText,
-  membershipBytesMax,
-  statementBytesMax,
-  type Bytes
-} from '../base/index.ts'
+import { concat, fromText, type Bytes } from '../base/bytes.ts'
+import { entryBytesMax, membershipBytesMax, statementBytesMax } from '../base/limits.ts'
 import { signedInvite, type Invite } from './authority/membership.ts'
 import {
   decodeStatement,
@@ -15,21 +9,9 @@ import {
   type Statement,
   type StatementParts
 } from './authority/statement.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  fixed,
-  id,
-  key,
-  opt,
-  struct,
-  tagged,
-  text,
-  u32,
-  uint,
-  within,
-  type Codec
-} from './codec/index.ts'
+import { decodeWhole, encodeWhole, struct, tagged, type Codec } from './codec/codec.ts'
+import { opt } from './codec/lists.ts'
+import { fixed, id, key, text, u32, uint, within } from './codec/values.ts'
 
 /**
  * What people hand to each other, one line of z-base-32 each: a request for a signature, the answer

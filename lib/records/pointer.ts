@@ -1,4 +1,6 @@
-import { assert, fromText, isOtaError, OtaError, toText, type Bytes } from '../base/index.ts'
+import { assert } from '../base/assert.ts'
+import { fromText, toText, type Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
 import { crc32 } from './crc.ts'
 
 /** Name of a release in files of the home: its id in z-base-32. */

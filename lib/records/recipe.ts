@@ -1,4 +1,6 @@
-import { dependenciesMax, fromHex, GIB, MIB, SECOND, type Bytes } from '../base/index.ts'
+import { fromHex, type Bytes } from '../base/bytes.ts'
+import { dependenciesMax } from '../base/limits.ts'
+import { GIB, MIB, SECOND } from '../base/units.ts'
 import { readEnv, readHook, readTreePath } from './ota-json/argv.ts'
 import { Field } from './ota-json/field.ts'
 import { parseJson } from './ota-json/json.ts'

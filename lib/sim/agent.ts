@@ -1,15 +1,13 @@
-import { equal, toHex, type Bytes } from '../base/index.ts'
-import {
-  emptyMemory,
-  type Act,
-  type Decision,
-  type DecideInput,
-  type NodeFacts,
-  type Restarted,
-  type RolloutMemory,
-  type Shadowed,
-  type Treatment
-} from '../rollout/index.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import type { Act, Decision } from '../rollout/decide/decision.ts'
+import type {
+  DecideInput,
+  NodeFacts,
+  Restarted,
+  Shadowed,
+  Treatment
+} from '../rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { earlier, never, type Failure, type Fate } from './fate.ts'
 
 /** One machine of the fleet: what a real one would hold and tell its node. */

@@ -1,22 +1,22 @@
-import { HOUR, toHex, type Bytes } from '../base/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import { HOUR } from '../base/units.ts'
+import { stageOf, type Tiers } from '../crowd/bands.ts'
 import {
   censusLine,
-  censusMax,
   censusSalt,
   jitterMs,
-  lagIn,
   placeOf,
   placesOf,
   prefetchMs,
   reporterRanks,
-  stageOf,
   ticketsBelow,
   verdictLine,
-  verdictRanks,
-  type Rollout,
-  type Tiers
-} from '../crowd/index.ts'
-import { shadowTicks, type RolloutMemory } from '../rollout/index.ts'
+  verdictRanks
+} from '../crowd/draws.ts'
+import { lagIn, type Rollout } from '../crowd/rollouts.ts'
+import { censusMax } from '../crowd/sets/census.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+import { shadowTicks } from '../rollout/stages/shadow.ts'
 import type { Agent } from './agent.ts'
 import { tierOf, type Fleet } from './fleet.ts'
 

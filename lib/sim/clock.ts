@@ -1,4 +1,5 @@
-import { assert, type Clock } from '../base/index.ts'
+import { assert } from '../base/assert.ts'
+import type { Clock } from '../base/ports.ts'
 
 interface Event {
   readonly atMs: number

@@ -1,4 +1,5 @@
-import type { Bytes, Dice } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Dice } from '../base/ports.ts'
 
 const whole = 4_294_967_296
 

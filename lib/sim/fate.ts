@@ -1,6 +1,9 @@
-import { PPM } from '../base/index.ts'
-import { inBakeOf, type Rollout } from '../crowd/index.ts'
-import { marginBuckets, metricsOf, type Measured } from '../rollout/index.ts'
+import { PPM } from '../base/units.ts'
+import type { Rollout } from '../crowd/rollouts.ts'
+import { inBakeOf } from '../crowd/sets/room.ts'
+import type { Measured } from '../rollout/decide/input.ts'
+import { marginBuckets } from '../rollout/gate/ladder.ts'
+import { metricsOf } from '../rollout/plan/extras.ts'
 import { chance, draws } from './dice.ts'
 import type { ShadowFate } from './options.ts'
 

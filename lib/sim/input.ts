@@ -1,5 +1,5 @@
-import { PPM } from '../base/index.ts'
-import type { DecideInput } from '../rollout/index.ts'
+import { PPM } from '../base/units.ts'
+import type { DecideInput } from '../rollout/decide/input.ts'
 import type { Agent } from './agent.ts'
 import { labelsOf } from './fate.ts'
 import { simChannel, simPlatform, type SimNetwork } from './network.ts'

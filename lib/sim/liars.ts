@@ -1,5 +1,5 @@
-import { PPM } from '../base/index.ts'
-import type { EvidenceDraft } from '../records/index.ts'
+import { PPM } from '../base/units.ts'
+import type { EvidenceDraft } from '../records/evidence/evidence.ts'
 import { chance, draws } from './dice.ts'
 
 /** A share of the nodes says of itself what is not so. */

@@ -1,26 +1,19 @@
-import { alloc, assert, DAY, HOUR, type Bytes, type Dice } from '../base/index.ts'
-import {
-  encodeBody,
-  encodeCanonical,
-  ROLE,
-  type KnownBody,
-  type Policy,
-  type Release,
-  type Role,
-  type RoleName,
-  type Statement,
-  type Trust
-} from '../records/index.ts'
-import {
-  admit,
-  believeNothing,
-  keyPairFromSeed,
-  networkOfFirst,
-  signStatement,
-  statementId,
-  type Believed,
-  type KeyPair
-} from '../trust/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import type { Dice } from '../base/ports.ts'
+import { DAY, HOUR } from '../base/units.ts'
+import { encodeBody, type KnownBody } from '../records/authority/body.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import type { Release } from '../records/authority/release.ts'
+import { ROLE, type Role, type RoleName } from '../records/authority/roles.ts'
+import { encodeCanonical, type Statement } from '../records/authority/statement.ts'
+import type { Trust } from '../records/authority/trust.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import { believeNothing } from '../trust/belief/settle.ts'
+import { networkOfFirst, statementId } from '../trust/ids.ts'
+import { admit } from '../trust/intake/admit.ts'
+import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
+import { signStatement } from '../trust/sign.ts'
 
 /** Every simulated release is issued at this moment, unix ms: a full hour of November 2025. */
 export const simEpochMs = 490_000 * HOUR

@@ -1,5 +1,6 @@
-import type { Tiers } from '../crowd/index.ts'
-import type { Evidence, Policy } from '../records/index.ts'
+import type { Tiers } from '../crowd/bands.ts'
+import type { Policy } from '../records/authority/policy.ts'
+import type { Evidence } from '../records/evidence/evidence.ts'
 import type { Effect } from './fate.ts'
 import type { Lie } from './liars.ts'
 

@@ -1,23 +1,17 @@
-import type { Bytes } from '../base/index.ts'
-import type {
-  Attestations,
-  Brakes,
-  CensusEstimate,
-  Claim,
-  Endorsement,
-  Fold,
-  Freshness,
-  Member,
-  Pool,
-  PoolSeat,
-  PoolView,
-  Reading,
-  Reporter,
-  Rollout,
-  Shadows,
-  Tiers,
-  Votes
-} from '../crowd/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import type { Attestations, Brakes, Claim, Endorsement, Freshness } from '../crowd/acts/types.ts'
+import type { Tiers } from '../crowd/bands.ts'
+import type { Shadows } from '../crowd/panel/shadows.ts'
+import type { Votes } from '../crowd/panel/votes.ts'
+import type { PoolView } from '../crowd/pool-view.ts'
+import type { Pool } from '../crowd/pool.ts'
+import type { Rollout } from '../crowd/rollouts.ts'
+import type { CensusEstimate } from '../crowd/sets/census-book.ts'
+import type { Member } from '../crowd/sets/census.ts'
+import type { Fold } from '../crowd/sets/fold.ts'
+import type { Reporter } from '../crowd/sets/reporter.ts'
+import type { PoolSeat } from '../crowd/sets/seats.ts'
+import type { Reading } from '../crowd/sets/verdicts.ts'
 
 /** What is read of one rollout, once per look. */
 interface Page {

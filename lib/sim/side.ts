@@ -1,14 +1,16 @@
-import { toHex } from '../base/index.ts'
-import type { Pool, Rollout, Tiers } from '../crowd/index.ts'
-import type { Evidence } from '../records/index.ts'
-import type { Decision, RolloutMemory, RolloutView } from '../rollout/index.ts'
+import { toHex, type Bytes } from '../base/bytes.ts'
+import type { Tiers } from '../crowd/bands.ts'
+import type { Pool } from '../crowd/pool.ts'
+import type { Rollout } from '../crowd/rollouts.ts'
+import type { Evidence } from '../records/evidence/evidence.ts'
+import type { Decision, RolloutView } from '../rollout/decide/decision.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { Agent } from './agent.ts'
 import { Attention } from './attention.ts'
 import { keyOf, poolOf, type Fleet } from './fleet.ts'
 import type { SimNetwork } from './network.ts'
 import { SharedView } from './shared-view.ts'
 import type { Ending } from './story.ts'
-import type { Bytes } from '../base/index.ts'
 
 type Run = RolloutMemory['runs'][string]
 

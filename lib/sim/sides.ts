@@ -1,5 +1,5 @@
-import { PPM } from '../base/index.ts'
-import type { Evidence } from '../records/index.ts'
+import { PPM } from '../base/units.ts'
+import type { Evidence } from '../records/evidence/evidence.ts'
 import { chance, draws } from './dice.ts'
 import { simEpochMs } from './network.ts'
 import type { WorldOptions } from './options.ts'

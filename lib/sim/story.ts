@@ -1,6 +1,7 @@
-import { MINUTE } from '../base/index.ts'
-import type { Shadows } from '../crowd/index.ts'
-import type { Phase, RolloutView } from '../rollout/index.ts'
+import { MINUTE } from '../base/units.ts'
+import type { Shadows } from '../crowd/panel/shadows.ts'
+import type { RolloutView } from '../rollout/decide/decision.ts'
+import type { Phase } from '../rollout/decide/memory.ts'
 
 /** How a rollout ended; `unfinished`: it still went on after the longest time that is played. */
 export type Ending = 'halted' | 'completed' | 'stalled' | 'unfinished'

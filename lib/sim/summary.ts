@@ -1,4 +1,4 @@
-import { PPM } from '../base/index.ts'
+import { PPM } from '../base/units.ts'
 import type { Ending, Story } from './story.ts'
 
 /** Many plays of one plan. */

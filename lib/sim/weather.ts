@@ -1,4 +1,4 @@
-import { DAY, HOUR, PPM } from '../base/index.ts'
+import { DAY, HOUR, PPM } from '../base/units.ts'
 import type { Agent } from './agent.ts'
 import { chance, draws } from './dice.ts'
 import { simEpochMs } from './network.ts'

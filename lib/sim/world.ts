@@ -1,14 +1,15 @@
-import { alloc, assert, DAY, equal, HOUR, SECOND, toHex } from '../base/index.ts'
-import {
-  censusInterval,
-  noTiers,
-  rolloutsOf,
-  undoMs,
-  type Pool,
-  type Rollout
-} from '../crowd/index.ts'
-import { encodeEvidence, sealEvidence, type EvidenceDraft } from '../records/index.ts'
-import { decide, type Decision } from '../rollout/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, equal, toHex } from '../base/bytes.ts'
+import { DAY, HOUR, SECOND } from '../base/units.ts'
+import { noTiers } from '../crowd/bands.ts'
+import { undoMs } from '../crowd/draws.ts'
+import type { Pool } from '../crowd/pool.ts'
+import { rolloutsOf, type Rollout } from '../crowd/rollouts.ts'
+import { censusInterval } from '../crowd/sets/census.ts'
+import { encodeEvidence, sealEvidence } from '../records/evidence/envelope.ts'
+import type { EvidenceDraft } from '../records/evidence/evidence.ts'
+import { decide } from '../rollout/decide/decide.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
 import type { Agent } from './agent.ts'
 import { caughtUp } from './attention.ts'
 import { Calendar, type Due } from './calendar.ts'

@@ -1,16 +1,11 @@
-import type { Pool } from '../crowd/index.ts'
-import {
-  backingOf,
-  dateText,
-  eraBitsOf,
-  erasOf,
-  isClockOff,
-  stepEras,
-  unheard,
-  type EraFacts,
-  type EraState
-} from '../rollout/index.ts'
-import type { Believed } from '../trust/index.ts'
+import type { Pool } from '../crowd/pool.ts'
+import { isClockOff } from '../rollout/decide/against.ts'
+import type { EraFacts } from '../rollout/decide/input.ts'
+import { unheard } from '../rollout/eras/signal.ts'
+import { stepEras, type EraState } from '../rollout/eras/step.ts'
+import { dateText, erasOf } from '../rollout/eras/table.ts'
+import { backingOf, eraBitsOf } from '../rollout/eras/word.ts'
+import type { Believed } from '../trust/belief/believed.ts'
 import type { Events } from './events.ts'
 import type { Memory } from './memory.ts'
 import type { EraInfo } from './subscription.ts'

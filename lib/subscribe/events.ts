@@ -1,4 +1,4 @@
-import { OtaError } from '../base/index.ts'
+import { OtaError } from '../base/errors.ts'
 import type { SubscriptionEvent } from './subscription.ts'
 
 /** Events kept for an iteration that is slower than the network; the oldest go first. */

@@ -1,19 +1,22 @@
-import { isOtaError, MINUTE, OtaError, type Bytes } from '../base/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import { MINUTE } from '../base/units.ts'
 import { inBackground, Life } from '../base/life.ts'
-import { Authority } from '../authority/index.ts'
-import { Pool, type Offer } from '../crowd/index.ts'
-import type { Store } from '../feed/index.ts'
-import type { Wire } from '../gossip/index.ts'
-import { decide, draftVote, type Choice, type Decision, type EraFacts } from '../rollout/index.ts'
-import {
-  admittedReleases,
-  fromName,
-  parseJoin,
-  resumeNumber,
-  signedDateMs,
-  toName,
-  type KnownRelease
-} from '../trust/index.ts'
+import { Authority } from '../authority/authority.ts'
+import { Pool } from '../crowd/pool.ts'
+import type { Offer } from '../crowd/ports.ts'
+import type { Store } from '../feed/store.ts'
+import type { Wire } from '../gossip/wire.ts'
+import { draftVote, type Choice } from '../rollout/assent/ballot.ts'
+import { decide } from '../rollout/decide/decide.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import type { EraFacts } from '../rollout/decide/input.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { admittedReleases } from '../trust/belief/order.ts'
+import { parseJoin } from '../trust/join.ts'
+import { fromName, toName } from '../trust/names.ts'
+import { resumeNumber } from '../trust/views/permission.ts'
+import { signedDateMs } from '../trust/views/signed-date.ts'
 import { Eras } from './eras.ts'
 import type { Events } from './events.ts'
 import { gaugeOf } from './gauge.ts'

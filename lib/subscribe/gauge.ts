@@ -1,5 +1,6 @@
-import { SECOND, type Clock } from '../base/index.ts'
-import type { Progress } from '../feed/index.ts'
+import type { Clock } from '../base/ports.ts'
+import { SECOND } from '../base/units.ts'
+import type { Progress } from '../feed/progress.ts'
 import type { Events } from './events.ts'
 import type { ReleaseInfo } from './subscription.ts'
 

@@ -1,6 +1,11 @@
-import { alloc, OtaError, type Bytes, type Dice, type Disk } from '../base/index.ts'
-import { decodeInviteFile, decodeMembership } from '../records/index.ts'
-import { claimSlot, fromLongName, keyPairFromSeed, type KeyPair } from '../trust/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Dice, Disk } from '../base/ports.ts'
+import { decodeMembership } from '../records/authority/membership.ts'
+import { decodeInviteFile } from '../records/people.ts'
+import { claimSlot } from '../trust/invites.ts'
+import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
+import { fromLongName } from '../trust/names.ts'
 
 const seedBytes = 32
 

@@ -1,7 +1,8 @@
-import { OtaError } from '../base/index.ts'
-import type { Artifact } from '../records/index.ts'
-import { offerFor } from '../rollout/index.ts'
-import { toName, type KnownRelease } from '../trust/index.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Artifact } from '../records/authority/release.ts'
+import { offerFor } from '../rollout/decide/offer.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { toName } from '../trust/names.ts'
 import type { ReleaseInfo } from './subscription.ts'
 
 /** A release as an app sees it, for the platform `platform`. */

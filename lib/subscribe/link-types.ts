@@ -1,4 +1,4 @@
-import type { Code } from '../base/index.ts'
+import type { Code } from '../base/codes.ts'
 import type { VoteChoice } from './subscription.ts'
 
 /** A release as the node names it; `release` is its id, z32. */

@@ -1,17 +1,11 @@
-import {
-  fromHex,
-  fromText,
-  isOtaError,
-  OtaError,
-  toHex,
-  toText,
-  type Disk,
-  type Log
-} from '../base/index.ts'
+import { fromHex, fromText, toHex, toText } from '../base/bytes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import type { Disk, Log } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
-import type { Kept } from '../crowd/index.ts'
-import { emptyMemory, noEras, type EraMemory, type RolloutMemory } from '../rollout/index.ts'
-import { fromName } from '../trust/index.ts'
+import type { Kept } from '../crowd/acts/types.ts'
+import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
+import { noEras, type EraMemory } from '../rollout/eras/step.ts'
+import { fromName } from '../trust/names.ts'
 import type { KnownParams } from './params.ts'
 import type { Trial } from './trial.ts'
 

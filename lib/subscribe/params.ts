@@ -1,11 +1,8 @@
-import { fromText, toText, type Disk } from '../base/index.ts'
-import {
-  decodeOtaJson,
-  decodeParams,
-  encodeParams,
-  keepParams,
-  type ParamValue
-} from '../records/index.ts'
+import { fromText, toText } from '../base/bytes.ts'
+import type { Disk } from '../base/ports.ts'
+import { decodeOtaJson } from '../records/ota-json/decode.ts'
+import { decodeParams, encodeParams, keepParams } from '../records/ota-json/params.ts'
+import type { ParamValue } from '../records/ota-json/types.ts'
 
 /** Texts of `params.json` by release, the newest last. */
 export type KnownParams = Readonly<Record<string, string>>

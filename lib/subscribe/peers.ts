@@ -1,5 +1,5 @@
-import type { PeerView } from '../gossip/index.ts'
-import { toName } from '../trust/index.ts'
+import type { PeerView } from '../gossip/options.ts'
+import { toName } from '../trust/names.ts'
 import type { Events } from './events.ts'
 import type { PeerInfo } from './subscription.ts'
 

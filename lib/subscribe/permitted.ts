@@ -1,5 +1,9 @@
-import { equal, OtaError, type Bytes } from '../base/index.ts'
-import { fromName, permission, refusals, type Believed, type KnownRelease } from '../trust/index.ts'
+import { equal, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Believed } from '../trust/belief/believed.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
+import { fromName } from '../trust/names.ts'
+import { permission, refusals } from '../trust/views/permission.ts'
 
 interface Standing {
   readonly believed: Believed

@@ -1,5 +1,5 @@
-import { MINUTE } from '../base/index.ts'
-import type { Believed } from '../trust/index.ts'
+import { MINUTE } from '../base/units.ts'
+import type { Believed } from '../trust/belief/believed.ts'
 
 /** Peers that must agree on the newest trust, and for how long, where no checkpoint was given. */
 const peersLeast = 4

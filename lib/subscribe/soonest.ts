@@ -1,4 +1,4 @@
-import type { Clock } from '../base/index.ts'
+import type { Clock } from '../base/ports.ts'
 
 /** One timer for all who want something done again: it goes off at the soonest time asked for. */
 export class Soonest {

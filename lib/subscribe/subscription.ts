@@ -1,5 +1,5 @@
-import type { ParamValue } from '../records/index.ts'
-import type { EraPhase } from '../rollout/index.ts'
+import type { ParamValue } from '../records/ota-json/types.ts'
+import type { EraPhase } from '../rollout/eras/step.ts'
 
 /** A release as an app sees it; ids are z32 text. */
 export interface ReleaseInfo {

@@ -1,6 +1,6 @@
-import { equal, toHex, type Bytes } from '../base/index.ts'
-import type { Decision } from '../rollout/index.ts'
-import type { KnownRelease } from '../trust/index.ts'
+import { equal, toHex, type Bytes } from '../base/bytes.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import type { KnownRelease } from '../trust/belief/known.ts'
 import type { Events } from './events.ts'
 import { describe } from './info.ts'
 

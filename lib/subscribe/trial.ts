@@ -1,5 +1,5 @@
-import type { Treatment } from '../rollout/index.ts'
-import { fromName } from '../trust/index.ts'
+import type { Treatment } from '../rollout/decide/input.ts'
+import { fromName } from '../trust/names.ts'
 import type { Remembered } from './memory.ts'
 import type { FailureCause } from './subscription.ts'
 

@@ -1,7 +1,7 @@
-import type { Disk } from '../base/index.ts'
-import { Said } from '../authority/index.ts'
-import type { Evidence, EvidenceDraft } from '../records/index.ts'
-import type { KeyPair } from '../trust/index.ts'
+import type { Disk } from '../base/ports.ts'
+import { Said } from '../authority/said.ts'
+import type { Evidence, EvidenceDraft } from '../records/evidence/evidence.ts'
+import type { KeyPair } from '../trust/keys.ts'
 import type { Memory } from './memory.ts'
 
 interface VoiceParts {

@@ -1,4 +1,5 @@
-import { alloc, assert, concat, equal, fromText, type Bytes } from '../base/index.ts'
+import { assert } from '../base/assert.ts'
+import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
 import { ManyHashes } from './many/hashes.ts'
 import { wipe } from './secretbox.ts'

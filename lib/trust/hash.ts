@@ -1,5 +1,5 @@
 import sodium from 'sodium-native'
-import { alloc, type Bytes } from '../base/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
 
 /** BLAKE2b-256 over the parts as if joined; with `key` (16 to 64 bytes) the keyed form. */
 export function hash(parts: readonly Bytes[], key?: Bytes, out = alloc(32)): Bytes {

@@ -1,5 +1,6 @@
-import { alloc, type Bytes } from '../base/index.ts'
-import { encodeCanonical, STATEMENT, type Evidence, type Statement } from '../records/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
+import { encodeCanonical, STATEMENT, type Statement } from '../records/authority/statement.ts'
+import type { Evidence } from '../records/evidence/evidence.ts'
 import { hash } from './hash.ts'
 
 /** The network field of T1, whose id is the network id and cannot stand inside it. */

@@ -1,5 +1,5 @@
 import sodium from 'sodium-native'
-import { alloc, isZero, type Bytes } from '../base/index.ts'
+import { alloc, isZero, type Bytes } from '../base/bytes.ts'
 
 /** An Ed25519 key pair; `secret` is sodium's 64-byte form (seed and public key). */
 export interface KeyPair {

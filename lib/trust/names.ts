@@ -1,5 +1,6 @@
 import z32 from 'z32'
-import { OtaError, plain, type Bytes } from '../base/index.ts'
+import { plain, type Bytes } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
 
 /** An id or key as people write it: z-base-32, 52 characters for 32 bytes. */
 export function toName(bytes: Bytes): string {

@@ -1,5 +1,5 @@
 import sodium from 'sodium-native'
-import { alloc, type Bytes } from '../base/index.ts'
+import { alloc, type Bytes } from '../base/bytes.ts'
 
 /** Bytes of salt and nonce a box needs; both come from `Dice` and are public. */
 export const boxSaltBytes = 16

@@ -1,12 +1,8 @@
-import type { Bytes } from '../base/index.ts'
-import {
-  encodeEntry,
-  encodeEvidence,
-  sealEvidence,
-  type Entry,
-  type Evidence,
-  type EvidenceDraft
-} from '../records/index.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { encodeEntry } from '../records/authority/entries.ts'
+import type { Entry } from '../records/authority/statement.ts'
+import { encodeEvidence, sealEvidence } from '../records/evidence/envelope.ts'
+import type { Evidence, EvidenceDraft } from '../records/evidence/evidence.ts'
 import { sign, verify, type KeyPair } from './keys.ts'
 
 /**

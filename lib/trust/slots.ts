@@ -1,5 +1,5 @@
-import { compare, equal, toHex, type Bytes } from '../base/index.ts'
-import type { Invite, Membership } from '../records/index.ts'
+import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
+import type { Invite, Membership } from '../records/authority/membership.ts'
 import type { Believed } from './belief/believed.ts'
 import { seatLack, slotIdOf, verifyMembership, type NoSeat, type Seat } from './membership.ts'
 

@@ -1,7 +1,7 @@
 import { applyWindow } from '../../lib/artifact/patch/apply.ts'
 import { heldLiterals } from '../../lib/artifact/patch/literals.ts'
 import type { Streams } from '../../lib/artifact/patch/streams.ts'
-import { concat, type Bytes } from '../../lib/base/index.ts'
+import { concat, type Bytes } from '../../lib/base/bytes.ts'
 
 /** What the streams of one window make of its source. */
 export async function apply(source: Bytes, targetSize: number, streams: Streams): Promise<Bytes> {

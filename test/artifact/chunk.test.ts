@@ -2,8 +2,10 @@ import test from 'brittle'
 import * as fc from 'fast-check'
 import { closesGroup, cut, gearTable } from '../../lib/artifact/chunk.ts'
 import { cutTree, readSequence, sequenceOf } from '../../lib/artifact/sequence.ts'
-import { scanTree } from '../../lib/artifact/index.ts'
-import { chunkBytesMax, concat, copy, equal, KIB, MIB, type Bytes } from '../../lib/base/index.ts'
+import { scanTree } from '../../lib/artifact/scan.ts'
+import { concat, copy, equal, type Bytes } from '../../lib/base/bytes.ts'
+import { chunkBytesMax } from '../../lib/base/limits.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
 import { disk, noise, prose, writeTree } from './trees.ts'
 
 function cutAll(bytes: Bytes): number[] {

@@ -2,7 +2,7 @@ import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { delimiter, join } from 'node:path'
 import test from 'brittle'
-import { packBytesHere } from '../../lib/artifact/index.ts'
+import { packBytesHere } from '../../lib/artifact/encoder.ts'
 import { encodeCorpus, type Encoded } from '../tools/encoder.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { EXIT } from '../../lib/base/index.ts'
+import { EXIT } from '../../lib/base/codes.ts'
 import { artifactTargets, fuzz } from '../fuzz/run.ts'
 
 /** The short run of every test run; `npm run test:artifact -- --seed X` throws 100,000. */

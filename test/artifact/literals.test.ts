@@ -1,5 +1,7 @@
 import test from 'brittle'
-import { concat, KIB, MIB, OtaError, type Bytes } from '../../lib/base/index.ts'
+import { concat, type Bytes } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
 import { plainLiterals, StreamedLiterals } from '../../lib/artifact/patch/literals.ts'
 import { packStream } from '../../lib/artifact/patch/stream-coder.ts'
 import { codeOf, noise } from './trees.ts'

@@ -1,10 +1,15 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { decodeManifest, encodeManifest, treeDigest } from '../../lib/artifact/index.ts'
-import type { Manifest, TreeEntry } from '../../lib/artifact/index.ts'
+import {
+  decodeManifest,
+  encodeManifest,
+  treeDigest,
+  type Manifest,
+  type TreeEntry
+} from '../../lib/artifact/manifest.ts'
 import { fold } from '../../lib/artifact/paths.ts'
-import { equal, fromHex, fromText, toHex } from '../../lib/base/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { equal, fromHex, fromText, toHex } from '../../lib/base/bytes.ts'
+import { hash } from '../../lib/trust/hash.ts'
 import { codeOf } from './trees.ts'
 
 const vectorHex = [

@@ -1,8 +1,12 @@
 import test from 'brittle'
 import { utimes, writeFile } from 'node:fs/promises'
 import { brotliCompressSync, constants } from 'node:zlib'
-import { CoreHasher, decodeHead, packBytes, packTree } from '../../lib/artifact/index.ts'
-import { equal, fromText, KIB, toHex, type Bytes } from '../../lib/base/index.ts'
+import { CoreHasher } from '../../lib/artifact/corekey.ts'
+import { packBytes } from '../../lib/artifact/encoder.ts'
+import { decodeHead } from '../../lib/artifact/head.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { KIB } from '../../lib/base/units.ts'
 import { codeOf, disk, noise, packFolder, prose, writeTree, type Spec } from './trees.ts'
 
 const spec: Spec = {

@@ -1,9 +1,12 @@
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { decodeIndex, packPatches, packTree, routesOf } from '../../lib/artifact/index.ts'
-import { encodeIndex, type IndexItem } from '../../lib/artifact/patch/core-index.ts'
-import { concat, equal, isOtaError, type Bytes } from '../../lib/base/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { decodeIndex, encodeIndex, type IndexItem } from '../../lib/artifact/patch/core-index.ts'
+import { packPatches } from '../../lib/artifact/patch/core.ts'
+import { routesOf } from '../../lib/artifact/route.ts'
+import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, noise, prose, writeTree, type Spec } from './trees.ts'
 
 async function packOf(t: TestContext, spec: Spec) {

@@ -1,6 +1,7 @@
 import test from 'brittle'
-import { scanTree, unpackTree } from '../../lib/artifact/index.ts'
-import { KIB } from '../../lib/base/index.ts'
+import { scanTree } from '../../lib/artifact/scan.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
+import { KIB } from '../../lib/base/units.ts'
 import { Lanes } from '../../lib/artifact/lanes.ts'
 import { disk, noise, packFolder, writeTree, type Spec } from './trees.ts'
 

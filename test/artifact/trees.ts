@@ -1,9 +1,10 @@
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { packTree, type Pack } from '../../lib/artifact/index.ts'
-import type { Bytes, Disk } from '../../lib/base/index.ts'
-import { realDisk } from '../../lib/host/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import { packTree, type Pack } from '../../lib/artifact/pack.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import type { Disk } from '../../lib/base/ports.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 
 /** A tree as a test writes it: text or bytes, `exec`, a link, or an empty folder. */
 export type Spec = Readonly<

@@ -1,7 +1,11 @@
 import test from 'brittle'
 import { chmod, lstat, readdir, readFile, readlink, writeFile } from 'node:fs/promises'
-import { readHead, unpackTree, verifyTree } from '../../lib/artifact/index.ts'
-import { equal, KIB, MIB, type Bytes, type Disk } from '../../lib/base/index.ts'
+import { readHead } from '../../lib/artifact/head.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { equal, type Bytes } from '../../lib/base/bytes.ts'
+import type { Disk } from '../../lib/base/ports.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
 import {
   artifactOf,
   codeOf,

@@ -1,23 +1,18 @@
 import test from 'brittle'
+import { alloc, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { statementBytesMax } from '../../lib/base/limits.ts'
+import { decodeEntry } from '../../lib/records/authority/entries.ts'
+import { ROLE } from '../../lib/records/authority/roles.ts'
 import {
-  alloc,
-  copy,
-  fromHex,
-  OtaError,
-  statementBytesMax,
-  type Bytes
-} from '../../lib/base/index.ts'
-import {
-  decodeEntry,
   encodeCanonical,
   encodeStatement,
-  encodeTrust,
-  ROLE,
   type Entry,
-  type Statement,
-  type Trust
-} from '../../lib/records/index.ts'
-import { permission, verify } from '../../lib/trust/index.ts'
+  type Statement
+} from '../../lib/records/authority/statement.ts'
+import { encodeTrust, type Trust } from '../../lib/records/authority/trust.ts'
+import { verify } from '../../lib/trust/keys.ts'
+import { permission } from '../../lib/trust/views/permission.ts'
 import { nodeOf, told } from '../tools/authority.ts'
 import { otherSignature, plusOrder } from '../tools/malleable.ts'
 import {

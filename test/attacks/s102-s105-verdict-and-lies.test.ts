@@ -1,18 +1,18 @@
 import test from 'brittle'
-import { alloc, HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  armOf,
-  placeOf,
-  Pool,
-  rolloutsOf,
-  verdictLine,
-  verdictRank,
-  type PoolSeat
-} from '../../lib/crowd/index.ts'
-import { encodeEvidence, sealEvidence, type EvidenceBody } from '../../lib/records/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { armOf } from '../../lib/crowd/bands.ts'
+import { placeOf, verdictLine, verdictRank } from '../../lib/crowd/draws.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { EvidenceBody } from '../../lib/records/evidence/evidence.ts'
 import { judge, thresholds } from '../../lib/rollout/gate/judge.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
-import { admit, believeNothing, hash } from '../../lib/trust/index.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,

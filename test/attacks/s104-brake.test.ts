@@ -1,7 +1,9 @@
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, toHex } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import type { Evidence, Statement } from '../../lib/records/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { believing, brake, forged, taking } from '../tools/acts.ts'
 import {
   foundNetwork,

@@ -1,7 +1,7 @@
 import test from 'brittle'
-import { HOUR } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import { formatPeer } from '../../lib/gossip/index.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { formatPeer } from '../../lib/gossip/door/address.ts'
 import { makeNetwork, makeNode, nowMs, pairOf, sameBelief, until, type Node } from '../net/world.ts'
 
 /** The clocks of a fleet that lost its batteries: right, at 1970, in 2099. */

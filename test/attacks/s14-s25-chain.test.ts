@@ -1,14 +1,13 @@
 import test from 'brittle'
-import { copy, equal, isOtaError, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  encodeBody,
-  encodeCanonical,
-  encodeControl,
-  encodeRelease,
-  type Statement,
-  type Trust
-} from '../../lib/records/index.ts'
-import { expired, isBelowCheckpoint, toName } from '../../lib/trust/index.ts'
+import { copy, equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { encodeBody } from '../../lib/records/authority/body.ts'
+import { encodeControl } from '../../lib/records/authority/control.ts'
+import { encodeRelease } from '../../lib/records/authority/release.ts'
+import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import { expired, isBelowCheckpoint } from '../../lib/trust/belief/settle.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { bareNode, nodeOf, told, type TestNode } from '../tools/authority.ts'
 import {
   entryOf,

@@ -1,10 +1,14 @@
 // A whole node, and whole fleets, under what a quorum says while a release is on its way: a signer
 // goes, a release is stopped in its trial, old refusals come again, a widen asks for too much.
 import test, { type TestContext } from 'brittle'
-import { HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Control, Policy, Release, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { Box } from '../node/box.ts'
 import { World } from '../rollout/world.ts'
 import {

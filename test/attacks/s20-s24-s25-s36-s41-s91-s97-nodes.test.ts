@@ -1,18 +1,16 @@
 // What a node does with chains, numbers and ways back: one intake, or one whole node in a box whose
 // machine, feeds and network are fakes at the ports.
 import test, { type TestContext } from 'brittle'
-import { isPeerFault } from '../../lib/authority/index.ts'
-import { concat, HOUR, MINUTE, SECOND, type Bytes } from '../../lib/base/index.ts'
-import {
-  encodeCanonical,
-  encodeBody,
-  encodeTrust,
-  type AuthId,
-  type Release,
-  type Statement
-} from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { isPeerFault } from '../../lib/authority/fault.ts'
+import { concat, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { encodeBody } from '../../lib/records/authority/body.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
+import { encodeTrust } from '../../lib/records/authority/trust.ts'
+import type { AuthId } from '../../lib/records/frames/authority.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { Box } from '../node/box.ts'
 import { nodeOf, told } from '../tools/authority.ts'
 import {

@@ -1,15 +1,11 @@
 import test, { type TestContext } from 'brittle'
-import { feedKey, type FeedAlarm } from '../../lib/feed/index.ts'
-import {
-  feedJunkBlocksMax,
-  fromText,
-  MIB,
-  toHex,
-  toText,
-  type Bytes
-} from '../../lib/base/index.ts'
+import { feedKey } from '../../lib/feed/cores.ts'
+import type { FeedAlarm } from '../../lib/feed/reader.ts'
+import { fromText, toHex, toText, type Bytes } from '../../lib/base/bytes.ts'
+import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
+import { MIB } from '../../lib/base/units.ts'
 import { rogue, type Rogue } from '../feed/owner.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { link, openStore, signer, until, type TestStore } from '../feed/stores.ts'
 
 interface Reader extends TestStore {

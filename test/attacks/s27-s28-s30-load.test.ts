@@ -1,8 +1,11 @@
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import test, { type TestContext } from 'brittle'
-import { feedJunkBlocksMax, fromText, KIB, MIB, toText, type Bytes } from '../../lib/base/index.ts'
-import { feedKey, type FeedAlarm } from '../../lib/feed/index.ts'
+import { fromText, toText, type Bytes } from '../../lib/base/bytes.ts'
+import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
+import { feedKey } from '../../lib/feed/cores.ts'
+import type { FeedAlarm } from '../../lib/feed/reader.ts'
 import { rogue } from '../feed/owner.ts'
 import { link, openStore, signer, until, type TestStore } from '../feed/stores.ts'
 

@@ -2,18 +2,18 @@ import test from 'brittle'
 import { execFile } from 'node:child_process'
 import { chmod, mkdir, readdir } from 'node:fs/promises'
 import { promisify } from 'node:util'
-import {
-  CoreHasher,
-  packBytes,
-  packTree,
-  treeDigest,
-  unpackTree
-} from '../../lib/artifact/index.ts'
+import { CoreHasher } from '../../lib/artifact/corekey.ts'
+import { packBytes } from '../../lib/artifact/encoder.ts'
+import { treeDigest } from '../../lib/artifact/manifest.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
 import { encodeHead } from '../../lib/artifact/head.ts'
 import { ByteWriter } from '../../lib/artifact/varint.ts'
-import { concat, fromText, KIB, type Bytes, type Disk } from '../../lib/base/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { concat, fromText, type Bytes } from '../../lib/base/bytes.ts'
+import type { Disk } from '../../lib/base/ports.ts'
+import { KIB } from '../../lib/base/units.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
+import { hash } from '../../lib/trust/hash.ts'
 import {
   artifactOf,
   codeOf,

@@ -1,8 +1,9 @@
 import test, { type TestContext } from 'brittle'
-import type { Authority } from '../../lib/authority/index.ts'
-import { equal } from '../../lib/base/index.ts'
+import type { Authority } from '../../lib/authority/authority.ts'
+import { equal } from '../../lib/base/bytes.ts'
 import type { AuthorityRoom } from '../../lib/gossip/source.ts'
-import { authorityDigest, refusals } from '../../lib/trust/index.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
+import { refusals } from '../../lib/trust/views/permission.ts'
 import {
   actNetwork,
   actNode,

@@ -1,21 +1,22 @@
 import test from 'brittle'
-import { DAY, equal, toHex } from '../../lib/base/index.ts'
-import type { Release, Statement } from '../../lib/records/index.ts'
+import { equal, toHex } from '../../lib/base/bytes.ts'
+import { DAY } from '../../lib/base/units.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
+import { compareOrder, equalNumbers } from '../../lib/trust/belief/order.ts'
+import { buildAnchor } from '../../lib/trust/draw.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
+import { Slots } from '../../lib/trust/slots.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import {
-  authorityDigest,
-  buildAnchor,
-  compareOrder,
-  equalNumbers,
   excludedKeys,
   isLifted,
   refusals,
-  releaseSeed,
   resumeNumber,
-  signedDateMs,
-  Slots,
-  verifyMembership,
   widenedTo
-} from '../../lib/trust/index.ts'
+} from '../../lib/trust/views/permission.ts'
+import { signedDateMs } from '../../lib/trust/views/signed-date.ts'
 import { nodeOf, told, type TestNode } from '../tools/authority.ts'
 import {
   drawEntry,

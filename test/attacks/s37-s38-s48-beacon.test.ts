@@ -1,8 +1,9 @@
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, toHex } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import type { Evidence } from '../../lib/records/index.ts'
-import { authorityDigest } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import { beacon, believing, forged, taking } from '../tools/acts.ts'
 import {
   foundNetwork,

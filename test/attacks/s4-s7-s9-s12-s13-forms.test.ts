@@ -2,54 +2,38 @@
 // prefix and flipped bit of signed statements, keys and signatures that only look like some.
 import test from 'brittle'
 import sodium from 'sodium-native'
+import { alloc, concat, copy, fromHex, fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { readInvite } from '../../lib/publish/drafts/invite.ts'
+import { readCard } from '../../lib/publish/papers/card.ts'
+import { toLine } from '../../lib/publish/papers/line.ts'
+import { readAnswers, readRequest, draftFrom } from '../../lib/publish/papers/request.ts'
 import {
-  alloc,
-  concat,
-  copy,
-  fromHex,
-  fromText,
-  isOtaError,
-  type Bytes
-} from '../../lib/base/index.ts'
-import {
-  placesIn,
-  readAnswers,
-  readCard,
-  readInvite,
-  readRequest,
-  toLine,
-  draftFrom,
-  type Desk
-} from '../../lib/publish/index.ts'
+  decodeInvite,
+  encodeInvite,
+  encodeMembership
+} from '../../lib/records/authority/membership.ts'
+import { decodeStatement, type Entry } from '../../lib/records/authority/statement.ts'
+import { Writer } from '../../lib/records/codec/writer.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import {
   cardCanonical,
-  decodeInvite,
-  decodeStatement,
   encodeAnswer,
   encodeCard,
-  encodeEvidence,
-  encodeInvite,
   encodeInviteFile,
-  encodeMembership,
-  encodeRequest,
-  sealEvidence,
-  Writer,
-  type Entry
-} from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import {
-  admit,
-  believeNothing,
-  sign,
-  verifyEvidence,
-  verifyMembership,
-  type Believed,
-  type KeyPair,
-  type Verdict
-} from '../../lib/trust/index.ts'
+  encodeRequest
+} from '../../lib/records/people.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit, type Verdict } from '../../lib/trust/intake/admit.ts'
+import { sign, type KeyPair } from '../../lib/trust/keys.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
+import { verifyEvidence } from '../../lib/trust/sign.ts'
 import { evidence, tsS } from '../records/evidence-samples.ts'
 import { refusals } from '../records/refusals.ts'
-import { decodeBody } from '../../lib/records/index.ts'
+import { decodeBody } from '../../lib/records/authority/body.ts'
 import { network, samples, scenes, signBytes } from '../fuzz/scenes.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { otherOrder } from '../tools/malleable.ts'

@@ -1,29 +1,25 @@
 // Crowds: of edits, of keys in an invite, of quorums that share nobody, of newcomers.
 import test from 'brittle'
-import { alloc, concat, DAY, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { placeOf } from '../../lib/crowd/index.ts'
-import { placesIn, type Desk } from '../../lib/publish/index.ts'
+import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, SECOND } from '../../lib/base/units.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import { placesIn, type Desk } from '../../lib/publish/desk.ts'
 import { journalSignature, placesOf } from '../../lib/publish/papers/journal.ts'
 import {
   decodeMembership,
   encodeCertificate,
-  encodeInvite,
-  type Body,
-  type Release,
-  type Statement
-} from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+  encodeInvite
+} from '../../lib/records/authority/membership.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Body, Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { leastMs } from '../../lib/rollout/plan/policy.ts'
-import {
-  buildAnchor,
-  equalNumbers,
-  proofAt,
-  releaseSeed,
-  seedOf,
-  sign,
-  Slots,
-  verifyMembership
-} from '../../lib/trust/index.ts'
+import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
+import { equalNumbers } from '../../lib/trust/belief/order.ts'
+import { buildAnchor, proofAt, seedOf } from '../../lib/trust/draw.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
+import { Slots } from '../../lib/trust/slots.ts'
 import { World } from '../rollout/world.ts'
 import { nodeOf, told } from '../tools/authority.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'

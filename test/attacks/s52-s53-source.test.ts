@@ -1,20 +1,20 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { packTree, verifyTree } from '../../lib/artifact/index.ts'
-import { fromText, isOtaError, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  buildRelease,
-  makeBundle,
-  realDisk,
-  SourceBuilder,
-  type BundleFrom,
-  type Workshop
-} from '../../lib/host/index.ts'
-import { recipeFile, type Artifact, type Source } from '../../lib/records/index.ts'
-import { offerFor } from '../../lib/rollout/index.ts'
-import { hash } from '../../lib/trust/index.ts'
-import { needJail, packSource } from '../../lib/publish/index.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { buildRelease } from '../../lib/host/source/build.ts'
+import { SourceBuilder } from '../../lib/host/source/builder.ts'
+import { makeBundle, type BundleFrom } from '../../lib/host/source/git.ts'
+import type { Workshop } from '../../lib/host/source/workshop.ts'
+import type { Artifact, Source } from '../../lib/records/authority/release.ts'
+import { recipeFile } from '../../lib/records/recipe.ts'
+import { offerFor } from '../../lib/rollout/decide/offer.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { needJail, packSource } from '../../lib/publish/source-core.ts'
 import { InsideDesk, stretchLess } from '../cli/inside.ts'
 import type { Ended, Line } from '../cli/signers.ts'
 import {

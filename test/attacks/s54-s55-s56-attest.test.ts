@@ -1,7 +1,8 @@
 import test from 'brittle'
-import { DAY, HOUR, toHex } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import type { Evidence } from '../../lib/records/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY, HOUR } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { attest, believing, forged, taking } from '../tools/acts.ts'
 import {
   foundNetwork,

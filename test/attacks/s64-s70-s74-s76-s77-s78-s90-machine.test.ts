@@ -1,13 +1,14 @@
 // What a node does with a version that fails, with one that others stop, and with one it left: on
 // paper, so that every moment can be tried.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE } from '../../lib/base/index.ts'
-import { codeOf, isQuarantined, type Event } from '../../lib/cutover/index.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
+import { codeOf } from '../../lib/cutover/reasons.ts'
 import { Home } from '../../lib/host/files/home.ts'
-import { realDisk } from '../../lib/host/index.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import { installed, upgrade } from '../cutover/upgrades.ts'
-import { releaseA, releaseB, releaseC } from '../cutover/world.ts'
-import type { World } from '../cutover/world.ts'
+import { releaseA, releaseB, releaseC, type World } from '../cutover/world.ts'
 import type { Rules } from '../cutover/rules.ts'
 
 const plans: readonly Rules[] = [

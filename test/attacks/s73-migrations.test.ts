@@ -1,7 +1,7 @@
 import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { codeOf, whyOf } from '../../lib/cutover/index.ts'
+import { codeOf, whyOf } from '../../lib/cutover/reasons.ts'
 import { skip, two } from '../host/state-lab.ts'
 import { failed, migrated, ready } from '../host/state-moves.ts'
 

@@ -1,8 +1,11 @@
 import Protomux from 'protomux'
 import test from 'brittle'
-import { alloc, toHex, type Bytes } from '../../lib/base/index.ts'
-import { BYE, encodeHello, encodePush, FRAME } from '../../lib/records/index.ts'
-import type { KeyPair } from '../../lib/trust/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { encodePush } from '../../lib/records/frames/evidence.ts'
+import { encodeHello } from '../../lib/records/frames/hello.ts'
+import { FRAME } from '../../lib/records/frames/index.ts'
+import { BYE } from '../../lib/records/frames/link.ts'
+import type { KeyPair } from '../../lib/trust/keys.ts'
 import { byes, dialAsRogue, handlerFaults, hello, rejects } from '../net/rogue.ts'
 import {
   item,

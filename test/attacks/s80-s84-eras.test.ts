@@ -2,26 +2,16 @@
 // function of what a quorum signed; the date of the clock; and what has begun stays.
 import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
-import { DAY, HOUR, isOtaError, PPM } from '../../lib/base/index.ts'
-import {
-  draftAnnounce,
-  draftCancel,
-  draftDate,
-  lapsingEras,
-  usualTerms
-} from '../../lib/publish/index.ts'
-import type { Era, Statement } from '../../lib/records/index.ts'
-import {
-  erasOf,
-  noEras,
-  readinessOf,
-  stepEras,
-  type Backing,
-  type EraMemory,
-  type EraPhase,
-  type EraPlan,
-  type Voice
-} from '../../lib/rollout/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { DAY, HOUR, PPM } from '../../lib/base/units.ts'
+import { draftAnnounce, draftCancel, draftDate, usualTerms } from '../../lib/publish/drafts/era.ts'
+import { lapsingEras } from '../../lib/publish/drafts/orphans.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readinessOf, type Voice } from '../../lib/rollout/eras/share.ts'
+import type { Backing } from '../../lib/rollout/eras/signal.ts'
+import { noEras, stepEras, type EraMemory, type EraPhase } from '../../lib/rollout/eras/step.ts'
+import { erasOf, type EraPlan } from '../../lib/rollout/eras/table.ts'
 import { nodeOf } from '../tools/authority.ts'
 import { foundNetwork, headUnder, makeEra, makeTrust, signEra, testNowMs } from '../tools/people.ts'
 

@@ -1,8 +1,8 @@
 // Free storage: what is short of its quorum, in numbers.
 import test from 'brittle'
-import { alloc, concat, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import { admit } from '../../lib/trust/index.ts'
+import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import { nodeOf, told } from '../tools/authority.ts'
 import {
   entryOf,

@@ -1,8 +1,8 @@
 import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
-import { toHex } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import { authorityDigest, liveIds } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { authorityDigest, liveIds } from '../../lib/trust/views/digest.ts'
 import { bareNode, type TestNode } from '../tools/authority.ts'
 import {
   foundNetwork,

@@ -1,6 +1,11 @@
 import test from 'brittle'
-import { authoritySetMax, OtaError, toHex } from '../../lib/base/index.ts'
-import { compareOrder, authorityDigest, refusals, toName } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { authoritySetMax } from '../../lib/base/limits.ts'
+import { compareOrder } from '../../lib/trust/belief/order.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
+import { refusals } from '../../lib/trust/views/permission.ts'
 import { bareNode, nodeOf, type TestNode } from '../tools/authority.ts'
 import {
   foundNetwork,

@@ -1,8 +1,11 @@
 import test from 'brittle'
-import { toHex, trustStepsMax } from '../../lib/base/index.ts'
-import { authIdsMax, authWantMax, type Statement } from '../../lib/records/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { trustStepsMax } from '../../lib/base/limits.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { authIdsMax, authWantMax } from '../../lib/records/frames/authority.ts'
 import { pageOf } from '../../lib/gossip/pull/page.ts'
-import { permission, releaseOf } from '../../lib/trust/index.ts'
+import { releaseOf } from '../../lib/trust/belief/settle.ts'
+import { permission } from '../../lib/trust/views/permission.ts'
 import { nodeOf, type TestNode } from '../tools/authority.ts'
 import {
   entryOf,

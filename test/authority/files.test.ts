@@ -1,8 +1,9 @@
 import test from 'brittle'
-import { isOtaError, OtaError, toHex } from '../../lib/base/index.ts'
-import { isPeerFault } from '../../lib/authority/index.ts'
-import type { AuthId } from '../../lib/records/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { isOtaError, OtaError } from '../../lib/base/errors.ts'
+import { isPeerFault } from '../../lib/authority/fault.ts'
+import type { AuthId } from '../../lib/records/frames/authority.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { bareNode, nodeOf, told } from '../tools/authority.ts'
 import {
   foundNetwork,

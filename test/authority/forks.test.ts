@@ -1,6 +1,7 @@
 import test from 'brittle'
-import { equal, toHex } from '../../lib/base/index.ts'
-import type { Statement, Trust } from '../../lib/records/index.ts'
+import { equal, toHex } from '../../lib/base/bytes.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
 import { bareNode, nodeOf, told, type TestNode } from '../tools/authority.ts'
 import {
   foundNetwork,

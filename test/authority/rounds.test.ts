@@ -1,5 +1,6 @@
 import test from 'brittle'
-import { isOtaError, OtaError, pendingPerKeyMax } from '../../lib/base/index.ts'
+import { isOtaError, OtaError } from '../../lib/base/errors.ts'
+import { pendingPerKeyMax } from '../../lib/base/limits.ts'
 import { bareNode, nodeOf, told } from '../tools/authority.ts'
 import {
   foundNetwork,

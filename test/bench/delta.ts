@@ -1,6 +1,6 @@
 import { appendFileSync, existsSync, readFileSync } from 'node:fs'
 import { isDeepStrictEqual } from 'node:util'
-import { isOtaError } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import { cacheFolder } from './delta/obtain.ts'
 import { pairsFor, type Pair } from './delta/pairs.ts'
 import { bytesTable, costTable, ratioTable, targetTable, wireTable } from './delta/report.ts'

@@ -5,8 +5,16 @@ import { table } from './delta/report.ts'
 import { quantile, thinkMs, type Sample } from './handover/load.ts'
 import { Peer } from './handover/peer.ts'
 import { freePort, nginxReload, plainRestart } from './handover/rivals.ts'
-import { exclusive, leftOver, openRig, overlapped } from './handover/rounds.ts'
-import { storeChange, takeBacks, undisturbed, type Exclusive } from './handover/rounds.ts'
+import {
+  exclusive,
+  leftOver,
+  openRig,
+  overlapped,
+  storeChange,
+  takeBacks,
+  undisturbed,
+  type Exclusive
+} from './handover/rounds.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**

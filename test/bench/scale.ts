@@ -1,6 +1,6 @@
-import { alloc, concat } from '../../lib/base/index.ts'
+import { alloc, concat } from '../../lib/base/bytes.ts'
 import { shardBitsFor } from '../../lib/gossip/door/shards.ts'
-import { encodeHave, encodePush, encodeWant } from '../../lib/records/index.ts'
+import { encodeHave, encodePush, encodeWant } from '../../lib/records/frames/evidence.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
 import { growGraph } from './scale/graph.ts'
 import { playModel, type Sizes } from './scale/model.ts'

@@ -1,10 +1,12 @@
 import sodium from 'sodium-native'
-import { assert } from '../../lib/base/index.ts'
+import { assert } from '../../lib/base/assert.ts'
 import { Parked } from '../../lib/authority/parked.ts'
 import { Round } from '../../lib/authority/round.ts'
 import { Wants } from '../../lib/authority/wants.ts'
-import { decodeStatement, type Statement } from '../../lib/records/index.ts'
-import { admit, believeNothing, type Believed } from '../../lib/trust/index.ts'
+import { decodeStatement, type Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../tools/people.ts'
 
 /**

@@ -1,26 +1,20 @@
 // What one key says alone, before any process or network: limits, numbers, and what stands against
 // a release. Disk in memory, clock driven by hand.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, alloc, equal, toText } from '../../lib/base/index.ts'
+import { alloc, equal, toText } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { demandRole, runBeacon } from '../../lib/cli/publish/online/beacon.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import {
-  checkBrakeTime,
-  compareBuild,
-  draftControl,
-  heldRelease,
-  highestSeq,
-  inForce,
-  parseReason,
-  readActed,
-  refuseUntrue,
-  signAttest,
-  signBeacon,
-  signBrake
-} from '../../lib/publish/index.ts'
-import { type Evidence } from '../../lib/records/index.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { readActed } from '../../lib/publish/acts/acted.ts'
+import { compareBuild, refuseUntrue } from '../../lib/publish/acts/attest.ts'
+import { checkBrakeTime, parseReason } from '../../lib/publish/acts/brake.ts'
+import { highestSeq, signAttest, signBeacon, signBrake } from '../../lib/publish/acts/sign.ts'
+import { draftControl, inForce } from '../../lib/publish/drafts/control.ts'
+import { heldRelease } from '../../lib/publish/drafts/propose.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
-import { sign, verifyEvidence } from '../../lib/trust/index.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { verifyEvidence } from '../../lib/trust/sign.ts'
 import { believing, brake as brakeOf } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
@@ -34,9 +28,9 @@ import {
   person,
   signControl,
   signRelease,
-  testNowMs,
-  testPolicy
+  testNowMs
 } from '../tools/people.ts'
+import { testPolicy } from '../tools/policy.ts'
 import { codeOf, deskIn, keyed } from './desks.ts'
 
 const at = (nowMs: number) => ({ key: keyed(1), nowMs })

@@ -1,9 +1,10 @@
 // Who speaks alone with a clock that runs ahead is told that nobody listens.
 import test from 'brittle'
-import { isOtaError, MINUTE } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { MINUTE } from '../../lib/base/units.ts'
 import type { Station } from '../../lib/cli/publish/online/station.ts'
 import { waitForPeers } from '../../lib/cli/publish/online/spread.ts'
-import type { Context } from '../../lib/cli/frame/index.ts'
+import type { Context } from '../../lib/cli/frame/program.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { deskIn } from './desks.ts'
 

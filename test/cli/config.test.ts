@@ -2,7 +2,7 @@
 import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import { lineOf, linesOf } from '../../lib/cli/node/config/lines.ts'
 import { localApp } from '../../lib/cli/node/config/local.ts'
 import { judgeConfig, readConfig } from '../../lib/cli/node/config/read.ts'

@@ -1,9 +1,9 @@
 // Releases of several platforms, and what the publisher keeps of many.
 import test from 'brittle'
 import { readdirSync, rmSync, writeFileSync } from 'node:fs'
-import { toHex } from '../../lib/base/index.ts'
-import { readRequest } from '../../lib/publish/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { readRequest } from '../../lib/publish/papers/request.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 import { disk, prose } from '../artifact/trees.ts'
 import { link, openStore } from '../feed/stores.ts'
 import { InsideDesk, stretchLess } from './inside.ts'

@@ -4,9 +4,10 @@ import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { ControlServer, type Controlled } from '../../lib/control/index.ts'
-import { OtaError } from '../../lib/base/index.ts'
-import { socketPath } from '../../lib/host/index.ts'
+import type { Controlled } from '../../lib/control/api.ts'
+import { ControlServer } from '../../lib/control/server.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 
 const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js')
 

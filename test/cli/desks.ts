@@ -1,7 +1,8 @@
-import { isOtaError } from '../../lib/base/index.ts'
-import { placesIn, type Desk, type SigningKey } from '../../lib/publish/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import type { SigningKey } from '../../lib/publish/papers/keyfile.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
-import { sign } from '../../lib/trust/index.ts'
+import { sign } from '../../lib/trust/keys.ts'
 import type { MemoryDisk } from '../tools/memory-disk.ts'
 import { person, testNowMs } from '../tools/people.ts'
 

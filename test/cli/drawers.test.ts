@@ -1,8 +1,9 @@
 // Two signers, one of whom draws the order of a release with a one-time value.
 import test from 'brittle'
-import { decodeAnswer, decodeEntry } from '../../lib/records/index.ts'
+import { decodeEntry } from '../../lib/records/authority/entries.ts'
+import { decodeAnswer } from '../../lib/records/people.ts'
 import { readLineFile } from '../../lib/publish/papers/line.ts'
-import { realDisk } from '../../lib/host/index.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 

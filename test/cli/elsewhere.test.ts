@@ -5,7 +5,7 @@ import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { toName } from '../../lib/trust/index.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
 

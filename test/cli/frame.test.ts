@@ -1,8 +1,8 @@
 // A made-up program with four commands, run in memory: what the frame promises for both programs.
 import test from 'brittle'
 import { hinted, placeTyped } from '../../lib/cli/frame/hinted.ts'
-import { OtaError } from '../../lib/base/index.ts'
-import { runProgram, type Command, type Program } from '../../lib/cli/frame/index.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { runProgram, type Command, type Program } from '../../lib/cli/frame/program.ts'
 
 const commands: readonly Command[] = [
   {

@@ -2,14 +2,14 @@
 // next signer is named. The rollout is made up, everything else is the real program.
 import test from 'brittle'
 import { existsSync, writeFileSync } from 'node:fs'
-import { runProgram, type Context } from '../../lib/cli/frame/index.ts'
+import { runProgram, type Context } from '../../lib/cli/frame/program.ts'
 import { needAuthority } from '../../lib/cli/publish/belief.ts'
 import { deskOf } from '../../lib/cli/publish/desk.ts'
 import { watchFlags } from '../../lib/cli/publish/flags.ts'
 import type { Row } from '../../lib/cli/publish/online/sight.ts'
 import { offerAbort } from '../../lib/cli/publish/verbs/watch.ts'
-import { heldRelease } from '../../lib/publish/index.ts'
-import { fromName } from '../../lib/trust/index.ts'
+import { heldRelease } from '../../lib/publish/drafts/propose.ts'
+import { fromName } from '../../lib/trust/names.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 
 stretchLess()

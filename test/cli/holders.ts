@@ -1,6 +1,6 @@
 import { copyFileSync, mkdirSync } from 'node:fs'
 import { join } from 'node:path'
-import { splitCommand } from '../../lib/host/index.ts'
+import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { Inside } from './inside.ts'
 import type { Ended } from './signers.ts'
 

@@ -1,32 +1,25 @@
 // Who a node is: its key is made once, its slot is taken once, and both stay over restarts.
 import test, { type TestContext } from 'brittle'
-import {
-  concat,
-  equal,
-  isOtaError,
-  type Bytes,
-  type Code,
-  type Dice
-} from '../../lib/base/index.ts'
+import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Dice } from '../../lib/base/ports.ts'
 import { identityOf, joinOfInvite, keptPair, readInvite } from '../../lib/cli/node/identity.ts'
-import { realDisk } from '../../lib/host/index.ts'
-import { toLine } from '../../lib/publish/index.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { toLine } from '../../lib/publish/papers/line.ts'
 import {
   decodeInvite,
   decodeMembership,
-  encodeInvite,
-  encodeInviteFile,
-  type InviteFile
-} from '../../lib/records/index.ts'
-import {
-  admit,
-  believeNothing,
-  formatJoin,
-  hash,
-  sign,
-  toName,
-  verifyMembership
-} from '../../lib/trust/index.ts'
+  encodeInvite
+} from '../../lib/records/authority/membership.ts'
+import { encodeInviteFile, type InviteFile } from '../../lib/records/people.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { foundNetwork, keyOf, nodePair, person, testNowMs } from '../tools/people.ts'
 

@@ -2,7 +2,7 @@ import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sodium from 'sodium-native'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
-import { runProgram } from '../../lib/cli/frame/index.ts'
+import { runProgram } from '../../lib/cli/frame/program.ts'
 import type { Keyboard } from '../../lib/cli/frame/prompt.ts'
 import type { Ended, Line } from './signers.ts'
 

@@ -1,9 +1,10 @@
 // Invites: what may be asked of nodes to come, and how slots end.
 import test from 'brittle'
-import { alloc } from '../../lib/base/index.ts'
-import { draftRevoke, makeInvite, parseLabel } from '../../lib/publish/index.ts'
-import { decodeInviteFile } from '../../lib/records/index.ts'
-import { verifyMembership } from '../../lib/trust/index.ts'
+import { alloc } from '../../lib/base/bytes.ts'
+import { makeInvite, parseLabel } from '../../lib/publish/drafts/invite.ts'
+import { draftRevoke } from '../../lib/publish/drafts/revoke.ts'
+import { decodeInviteFile } from '../../lib/records/people.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
 import { believing } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {

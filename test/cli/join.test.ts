@@ -2,16 +2,19 @@
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { concat } from '../../lib/base/index.ts'
+import { concat } from '../../lib/base/bytes.ts'
 import { readConfig } from '../../lib/cli/node/config/read.ts'
-import { toLine } from '../../lib/publish/index.ts'
+import { toLine } from '../../lib/publish/papers/line.ts'
 import {
   decodeInvite,
   encodeInvite,
-  encodeInviteFile,
   type InviteFields
-} from '../../lib/records/index.ts'
-import { formatJoin, hash, sign, toName } from '../../lib/trust/index.ts'
+} from '../../lib/records/authority/membership.ts'
+import { encodeInviteFile } from '../../lib/records/people.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { node } from './operator.ts'
 import { foundNetwork, keyOf, nodePair, person, wire, type TestNetwork } from '../tools/people.ts'
 

@@ -1,7 +1,8 @@
 // What people send each other is small enough for a mail, and is one line of letters and digits.
 import test from 'brittle'
 import { readFileSync } from 'node:fs'
-import { KIB, releaseBytesMax, statementBytesMax } from '../../lib/base/index.ts'
+import { releaseBytesMax, statementBytesMax } from '../../lib/base/limits.ts'
+import { KIB } from '../../lib/base/units.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 
 stretchLess()

@@ -1,4 +1,4 @@
-import { runProgram } from '../../lib/cli/frame/index.ts'
+import { runProgram } from '../../lib/cli/frame/program.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
 
 export interface Line {

@@ -13,7 +13,7 @@ import {
 } from 'node:fs'
 import { join } from 'node:path'
 import { gzipSync } from 'node:zlib'
-import { KIB, MIB } from '../../lib/base/index.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
 import { noise, prose } from '../artifact/trees.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'

@@ -1,5 +1,7 @@
 import test from 'brittle'
-import { alloc, fromText, OtaError, toText, type Log } from '../../lib/base/index.ts'
+import { alloc, fromText, toText } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import type { Log } from '../../lib/base/ports.ts'
 import { passiveOf } from '../../lib/cli/node/passive.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 

@@ -2,8 +2,8 @@
 // a node fetches over the wire.
 import test, { type TestContext } from 'brittle'
 import { readdirSync, writeFileSync } from 'node:fs'
-import { readRequest } from '../../lib/publish/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import { readRequest } from '../../lib/publish/papers/request.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 import { disk, prose } from '../artifact/trees.ts'
 import { link as connect, openStore, type TestStore } from '../feed/stores.ts'
 import { InsideDesk, stretchLess } from './inside.ts'

@@ -1,18 +1,15 @@
 // A place in the order of a release, computed again by whoever asks: what was changed on the way
 // shows.
 import test from 'brittle'
-import { equal, toHex } from '../../lib/base/index.ts'
+import { equal, toHex } from '../../lib/base/bytes.ts'
 import { checkPlace, placeLines } from '../../lib/cli/node/words/place.ts'
-import { placeOf } from '../../lib/crowd/index.ts'
-import type { PlaceView, WhyView } from '../../lib/node/index.ts'
-import {
-  admit,
-  believeNothing,
-  drawProof,
-  releaseOf,
-  releaseSeed,
-  toName
-} from '../../lib/trust/index.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import type { PlaceView, WhyView } from '../../lib/node/views.ts'
+import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
+import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { drawProof } from '../../lib/trust/views/draw-proof.ts'
 import {
   drawEntry,
   foundNetwork,

@@ -1,6 +1,6 @@
 // A large fleet is played in a thread of its own: the same story, and a person can stop it.
 import test from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import { playOnce } from '../../lib/cli/publish/rehearsal/play.ts'
 import { crash, patient, planFor } from '../sim/fleets.ts'
 

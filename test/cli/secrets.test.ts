@@ -3,7 +3,7 @@ import test from 'brittle'
 import { closeSync, mkdirSync, openSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sodium from 'sodium-native'
-import { toHex } from '../../lib/base/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
 import { Inside, InsideDesk, stretchLess } from './inside.ts'
 import { errorOf, type Ended } from './signers.ts'
 

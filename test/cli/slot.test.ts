@@ -1,8 +1,11 @@
 // A node asks whether it counts in its slot: held, doubled, revoked, or not heard of yet.
 import test from 'brittle'
-import { Pool } from '../../lib/crowd/index.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
 import { slotOf } from '../../lib/cli/node/slot.ts'
-import { admit, believeNothing, toName, type Believed } from '../../lib/trust/index.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   makeMembership,

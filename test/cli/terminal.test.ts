@@ -3,7 +3,7 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { EXIT } from '../../lib/base/index.ts'
+import { EXIT } from '../../lib/base/codes.ts'
 import { terminalLog } from '../../lib/cli/node/log.ts'
 import { node } from './operator.ts'
 

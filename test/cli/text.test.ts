@@ -1,21 +1,19 @@
 // What people type and what is shown to them: durations, shares, sizes, ids, foreign text.
 import test from 'brittle'
-import { isOtaError, type Bytes } from '../../lib/base/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { formatSize } from '../../lib/base/units.ts'
+import { amount, escapeText, findByName, table } from '../../lib/cli/frame/text.ts'
 import {
-  amount,
-  escapeText,
-  findByName,
   formatDuration,
   formatShare,
-  formatSize,
   parseCount,
   parseDuration,
   parseShare,
-  parseSize,
-  table
-} from '../../lib/cli/frame/index.ts'
+  parseSize
+} from '../../lib/cli/frame/units.ts'
 import { suggest } from '../../lib/cli/frame/suggest.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toName } from '../../lib/trust/names.ts'
 
 function usage(fn: () => unknown): string {
   try {

@@ -2,11 +2,12 @@
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
-import { fromText, isOtaError, type Bytes } from '../../lib/base/index.ts'
-import { parseMoment } from '../../lib/cli/frame/index.ts'
+import { fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { parseMoment } from '../../lib/cli/frame/units.ts'
 import { faultText, judgeConfig } from '../../lib/cli/node/config/read.ts'
 import { planValues } from '../../lib/cli/publish/plan.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
 const asUtf16 = (text: string): Bytes => new Uint8Array(Buffer.from(`\ufeff${text}`, 'utf16le'))
 

@@ -2,19 +2,19 @@
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { encodeManifest, scanTree, treeDigest, bytesOf } from '../../lib/artifact/index.ts'
-import { concat, fromText, toText } from '../../lib/base/index.ts'
-import { realDisk } from '../../lib/host/index.ts'
-import { toLine } from '../../lib/publish/index.ts'
-import {
-  decodeInvite,
-  encodeCard,
-  encodeInvite,
-  encodeInviteFile,
-  type EvidenceDraft,
-  type Statement
-} from '../../lib/records/index.ts'
-import { hash, sign, signEvidence, toName } from '../../lib/trust/index.ts'
+import { encodeManifest, treeDigest, bytesOf } from '../../lib/artifact/manifest.ts'
+import { scanTree } from '../../lib/artifact/scan.ts'
+import { concat, fromText, toText } from '../../lib/base/bytes.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { toLine } from '../../lib/publish/papers/line.ts'
+import { decodeInvite, encodeInvite } from '../../lib/records/authority/membership.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
+import { encodeCard, encodeInviteFile } from '../../lib/records/people.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import { node, type Said } from './operator.ts'
 import {
   foundNetwork,

@@ -1,10 +1,10 @@
 // What `status` and `why` print, for a person at a terminal.
 import test from 'brittle'
-import { DAY, MINUTE } from '../../lib/base/index.ts'
+import { DAY, MINUTE } from '../../lib/base/units.ts'
 import { sentenceOf } from '../../lib/cli/node/words/alarms.ts'
 import { statusLines as linesAt, type NodeStatus } from '../../lib/cli/node/views.ts'
 import { whyLines } from '../../lib/cli/node/words/why.ts'
-import type { StatusView, WhyView } from '../../lib/node/index.ts'
+import type { StatusView, WhyView } from '../../lib/node/views.ts'
 
 const nowMs = 1_760_000_000_000
 const statusLines = (view: NodeStatus): readonly string[] => linesAt(view, nowMs)

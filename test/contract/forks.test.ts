@@ -1,7 +1,8 @@
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
-import { fromText, MIB } from '../../lib/base/index.ts'
+import { fromText } from '../../lib/base/bytes.ts'
+import { MIB } from '../../lib/base/units.ts'
 import { signer, until } from '../feed/stores.ts'
 
 /** How feeds fork in hypercore, as far as our reader relies on it. */

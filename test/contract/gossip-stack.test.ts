@@ -1,7 +1,7 @@
 import HyperDHT from 'hyperdht'
 import Protomux from 'protomux'
 import test from 'brittle'
-import { alloc, equal, type Bytes } from '../../lib/base/index.ts'
+import { alloc, equal, type Bytes } from '../../lib/base/bytes.ts'
 import { until } from '../net/world.ts'
 
 /** What gossip relies on in hyperdht and protomux without their promise. */

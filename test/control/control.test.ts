@@ -5,8 +5,11 @@ import { stat, writeFile } from 'node:fs/promises'
 import { request, type IncomingMessage } from 'node:http'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { isOtaError, OtaError, socketLineBytesMax, type Facts } from '../../lib/base/index.ts'
-import { callDaemon, ControlServer, type Call, type Controlled } from '../../lib/control/index.ts'
+import { isOtaError, OtaError, type Facts } from '../../lib/base/errors.ts'
+import { socketLineBytesMax } from '../../lib/base/limits.ts'
+import type { Controlled } from '../../lib/control/api.ts'
+import { callDaemon, type Call } from '../../lib/control/client.ts'
+import { ControlServer } from '../../lib/control/server.ts'
 
 type Listener = (event: string, facts: Facts) => void
 

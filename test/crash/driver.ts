@@ -1,7 +1,8 @@
 import { appendFileSync, existsSync } from 'node:fs'
 import { join } from 'node:path'
-import { isQuarantined, mayRestart } from '../../lib/cutover/index.ts'
-import { noLocalApp } from '../../lib/host/index.ts'
+import { mayRestart } from '../../lib/cutover/edges/again.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
+import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { Conductor, releases, type AppName } from '../host/conductor.ts'
 
 // A daemon that is to die: installs FROM, then upgrades to TO until it runs or is in quarantine.

@@ -4,15 +4,14 @@ import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { EDGES, type Edge } from '../../lib/cutover/index.ts'
-import { realDisk, socketPath, type LauncherView } from '../../lib/host/index.ts'
+import { EDGES, type Edge } from '../../lib/cutover/edges/names.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import type { LauncherView } from '../../lib/host/launcher/config.ts'
+import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import { onLines, sendLine } from '../../lib/host/launcher/lines.ts'
-import {
-  decodeJournal,
-  decodePointer,
-  type JournalLine,
-  type Pointer
-} from '../../lib/records/index.ts'
+import type { JournalLine } from '../../lib/records/journal-line.ts'
+import { decodeJournal } from '../../lib/records/journal.ts'
+import { decodePointer, type Pointer } from '../../lib/records/pointer.ts'
 import { releases, type AppName } from '../host/conductor.ts'
 
 /** An upgrade of real programs whose daemon is killed. */

@@ -1,4 +1,4 @@
-import { isQuarantined } from '../../lib/cutover/index.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { upgrade } from '../cutover/upgrades.ts'
 import { releaseA, releaseB, type World } from '../cutover/world.ts'
 import type { Rules } from '../cutover/rules.ts'

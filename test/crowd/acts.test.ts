@@ -1,8 +1,10 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { DAY, HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import type { Evidence, Trust } from '../../lib/records/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { attest, beacon, believing, brake, forged, taking } from '../tools/acts.ts'
 import {
   foundNetwork,

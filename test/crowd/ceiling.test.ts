@@ -1,9 +1,15 @@
 import test from 'brittle'
-import { alloc, HOUR, MIB, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type PoolSeat } from '../../lib/crowd/index.ts'
-import { encodeEvidence, sealEvidence, type Evidence } from '../../lib/records/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
-import { admit, believeNothing, hash, type Believed } from '../../lib/trust/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MIB } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,

@@ -1,23 +1,21 @@
 import test from 'brittle'
-import { alloc, toHex, type Bytes } from '../../lib/base/index.ts'
-import { hash, seedOf } from '../../lib/trust/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { seedOf, draw64 } from '../../lib/trust/draw.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { armOf, bandsOf } from '../../lib/crowd/bands.ts'
 import {
-  armOf,
-  bandsOf,
   censusSalt,
   censusTicket,
-  estimateSize,
-  operatorCaps,
   placeOf,
   reporterRank,
   senderLine,
   undoMs,
   verdictLine,
   verdictRank
-} from '../../lib/crowd/index.ts'
-import { censusRank } from '../../lib/crowd/sets/census.ts'
-import { draw64 } from '../../lib/trust/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+} from '../../lib/crowd/draws.ts'
+import { operatorCaps } from '../../lib/crowd/sets/cap.ts'
+import { estimateSize, censusRank } from '../../lib/crowd/sets/census.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 
 const nodes = 200_000
 const release = alloc(32).fill(2)

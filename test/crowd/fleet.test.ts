@@ -1,10 +1,10 @@
 import test from 'brittle'
-import { alloc, fromHex } from '../../lib/base/index.ts'
-import { censusMax } from '../../lib/crowd/index.ts'
+import { alloc, fromHex } from '../../lib/base/bytes.ts'
+import { censusMax } from '../../lib/crowd/sets/census.ts'
 import { sharesOf, type Sampled } from '../../lib/crowd/sets/fleet.ts'
 import { fleetLines, named } from '../../lib/cli/node/fleet/versions.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
-import { believeNothing } from '../../lib/trust/index.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
 
 const old = fromHex('0100000000000000')
 const fresh = fromHex('0200000000000000')

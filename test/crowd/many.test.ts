@@ -4,10 +4,13 @@ import {
   censusTicket,
   placeOf,
   reporterRank,
-  verdictRank
-} from '../../lib/crowd/index.ts'
-import { placesOf, reporterRanks, ticketsBelow, verdictRanks } from '../../lib/crowd/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+  verdictRank,
+  placesOf,
+  reporterRanks,
+  ticketsBelow,
+  verdictRanks
+} from '../../lib/crowd/draws.ts'
+import { hash } from '../../lib/trust/hash.ts'
 
 const keys = Array.from({ length: 500 }, (_, i) => hash([Uint8Array.of(i, i >> 8)]))
 const seed = hash([Uint8Array.of(1)])

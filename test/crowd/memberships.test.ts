@@ -1,9 +1,14 @@
 // A fleet with more slots than a node can hold: everybody knows the same part of them, and whoever
 // speaks brings the proof of his own along.
 import test from 'brittle'
-import { HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import { censusInterval, Pool, type PoolSeat } from '../../lib/crowd/index.ts'
-import { admit, believeNothing, signEvidence } from '../../lib/trust/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { censusInterval } from '../../lib/crowd/sets/census.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import { foundNetwork, makeMembership, nodePair, testNowMs } from '../tools/people.ts'
 
 const network = foundNetwork()

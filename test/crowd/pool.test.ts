@@ -1,16 +1,22 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { alloc, DAY, HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import { armOf, placeOf, Pool, rolloutsOf, type PoolSeat } from '../../lib/crowd/index.ts'
-import {
-  encodeEvidence,
-  sealEvidence,
-  type Evidence,
-  type Policy
-} from '../../lib/records/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR } from '../../lib/base/units.ts'
+import { armOf } from '../../lib/crowd/bands.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
 import { judge } from '../../lib/rollout/gate/judge.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
-import { admit, believeNothing, hash, signEvidence, type Believed } from '../../lib/trust/index.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import {
   foundNetwork,
   headUnder,

@@ -1,8 +1,9 @@
 // A control starts anew what it runs, as others start the new version: the same steps, and the
 // pointer names the same pair all along.
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
-import { mayRestart, type Report } from '../../lib/cutover/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Report } from '../../lib/cutover/commands.ts'
+import { mayRestart } from '../../lib/cutover/edges/again.ts'
 import { installed, replay, upgrade } from './upgrades.ts'
 import type { Rules } from './rules.ts'
 import { releaseA, releaseB, type World } from './world.ts'

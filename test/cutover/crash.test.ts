@@ -1,11 +1,12 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { isQuarantined, step } from '../../lib/cutover/index.ts'
-import type { Event, State } from '../../lib/cutover/index.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
+import { step } from '../../lib/cutover/step.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { State } from '../../lib/cutover/state.ts'
 import { stories as allStories, tell as tellStory } from '../crash/stories.ts'
 import { installed, replay, upgrade } from './upgrades.ts'
-import { Killed, releaseA, releaseB, releaseC } from './world.ts'
-import type { World } from './world.ts'
+import { Killed, releaseA, releaseB, releaseC, type World } from './world.ts'
 import type { Rules } from './rules.ts'
 
 /** Story of one upgrade; told again after each kill until it ends. */

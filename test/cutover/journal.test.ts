@@ -1,7 +1,8 @@
 import test from 'brittle'
-import { concat, fromText, toText } from '../../lib/base/index.ts'
-import { crc32, decodeJournal, decodePointer } from '../../lib/records/index.ts'
-import { encodeJournalLine, encodePointer, type Pointer } from '../../lib/records/index.ts'
+import { concat, fromText, toText } from '../../lib/base/bytes.ts'
+import { crc32 } from '../../lib/records/crc.ts'
+import { decodeJournal, encodeJournalLine } from '../../lib/records/journal.ts'
+import { decodePointer, encodePointer, type Pointer } from '../../lib/records/pointer.ts'
 import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB } from './world.ts'
 

@@ -1,5 +1,7 @@
 import test from 'brittle'
-import { step, type Event, type Op, type State } from '../../lib/cutover/index.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { Op, State } from '../../lib/cutover/state.ts'
+import { step } from '../../lib/cutover/step.ts'
 import { stories, tell } from '../crash/stories.ts'
 import { installed } from './upgrades.ts'
 import { releaseA, releaseB, releaseC } from './world.ts'

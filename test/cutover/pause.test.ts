@@ -1,6 +1,7 @@
 import test from 'brittle'
-import { HOUR } from '../../lib/base/index.ts'
-import { isQuarantined, type HandoverPlan } from '../../lib/cutover/index.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
+import type { HandoverPlan } from '../../lib/cutover/state.ts'
 import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB, type World } from './world.ts'
 

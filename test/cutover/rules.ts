@@ -1,4 +1,5 @@
-import type { HandoverPlan, Reason, Verdict } from '../../lib/cutover/index.ts'
+import type { Reason } from '../../lib/cutover/reasons.ts'
+import type { HandoverPlan, Verdict } from '../../lib/cutover/state.ts'
 
 /** How this machine and the releases on it behave; what is left out goes well. */
 export interface Rules {

@@ -1,7 +1,9 @@
 import test from 'brittle'
-import { DAY, HOUR, MINUTE } from '../../lib/base/index.ts'
-import { codeOf, isQuarantined, step, whyOf } from '../../lib/cutover/index.ts'
-import type { Event, Reason } from '../../lib/cutover/index.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
+import { codeOf, whyOf, type Reason } from '../../lib/cutover/reasons.ts'
+import { step } from '../../lib/cutover/step.ts'
+import type { Event } from '../../lib/cutover/events.ts'
 import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB, releaseC, World } from './world.ts'
 

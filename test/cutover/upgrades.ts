@@ -1,6 +1,7 @@
 // What tests do with a machine on paper: install, upgrade, and read its journal again.
-import { applyLine, emptyState, type State } from '../../lib/cutover/index.ts'
-import { decodeJournal } from '../../lib/records/index.ts'
+import { applyLine, emptyState } from '../../lib/cutover/fold.ts'
+import type { State } from '../../lib/cutover/state.ts'
+import { decodeJournal } from '../../lib/records/journal.ts'
 import type { Rules } from './rules.ts'
 import { World } from './world.ts'
 

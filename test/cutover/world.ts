@@ -1,10 +1,21 @@
-import { dueMs, emptyState, plainPlan, recover, step } from '../../lib/cutover/index.ts'
-import type { Command, Event, Found, Slot, State } from '../../lib/cutover/index.ts'
-import type { HandoverPlan, SlotName } from '../../lib/cutover/index.ts'
-import { decodeJournal, encodeJournalLine } from '../../lib/records/index.ts'
-import type { JournalDraft, Pair, Pointer } from '../../lib/records/index.ts'
-import { concat, unreachable } from '../../lib/base/index.ts'
-import type { Bytes } from '../../lib/base/index.ts'
+import { dueMs } from '../../lib/cutover/edges/tick.ts'
+import { emptyState } from '../../lib/cutover/fold.ts'
+import { recover, type Found } from '../../lib/cutover/recover.ts'
+import {
+  plainPlan,
+  type Slot,
+  type State,
+  type HandoverPlan,
+  type SlotName
+} from '../../lib/cutover/state.ts'
+import { step } from '../../lib/cutover/step.ts'
+import type { Command } from '../../lib/cutover/commands.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { decodeJournal, encodeJournalLine } from '../../lib/records/journal.ts'
+import type { JournalDraft } from '../../lib/records/journal-line.ts'
+import type { Pair, Pointer } from '../../lib/records/pointer.ts'
+import { unreachable } from '../../lib/base/assert.ts'
+import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import type { Rules } from './rules.ts'
 
 export const releaseA = 'a'.repeat(52)

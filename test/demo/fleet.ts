@@ -3,8 +3,8 @@ import { createServer } from 'node:net'
 import { once } from 'node:events'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
-import { callDaemon } from '../../lib/control/index.ts'
-import { isOtaError } from '../../lib/base/index.ts'
+import { callDaemon } from '../../lib/control/client.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import { start, stop } from './proc.ts'
 
 /** What the demo reads of `ota-node status --json`; the fields are those of the program. */

@@ -2,13 +2,13 @@
 // that compiles against the package.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
-import { fromText } from '../../lib/base/index.ts'
+import { fromText } from '../../lib/base/bytes.ts'
 import { COMMON } from '../../lib/cli/frame/flags.ts'
-import type { Program } from '../../lib/cli/frame/index.ts'
+import type { Program } from '../../lib/cli/frame/program.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
-import { decodeOtaJson } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compile, install } from '../types/consumer.ts'
 import { readPage } from './page.ts'
 

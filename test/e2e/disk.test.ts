@@ -5,8 +5,8 @@ import { execFileSync } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { pathToFileURL } from 'node:url'
-import { MIB, MINUTE } from '../../lib/base/index.ts'
-import { realDisk } from '../../lib/host/index.ts'
+import { MIB, MINUTE } from '../../lib/base/units.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import type { Member } from '../demo/fleet.ts'
 import {
   installFirst,

@@ -4,18 +4,15 @@ import { lstat, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
-import {
-  CoreHasher,
-  encodeIndex,
-  makePatch,
-  packTree,
-  routeBlockBytes,
-  treeDigest,
-  encodeManifest,
-  verifyTree
-} from '../../lib/artifact/index.ts'
-import { equal, MIB, type Bytes } from '../../lib/base/index.ts'
-import type { CoreRef } from '../../lib/records/index.ts'
+import { CoreHasher } from '../../lib/artifact/corekey.ts'
+import { treeDigest, encodeManifest } from '../../lib/artifact/manifest.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { encodeIndex, routeBlockBytes } from '../../lib/artifact/patch/core-index.ts'
+import { makePatch } from '../../lib/artifact/patch/make.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { equal, type Bytes } from '../../lib/base/bytes.ts'
+import { MIB } from '../../lib/base/units.ts'
+import type { CoreRef } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, noise, prose, writeTree } from '../artifact/trees.ts'
 import { publish, type Release } from '../feed/releases.ts'
 import { link, openStore, type TestStore } from '../feed/stores.ts'

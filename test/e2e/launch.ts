@@ -1,4 +1,4 @@
-import { runLauncher } from '../../lib/host/index.ts'
+import { runLauncher } from '../../lib/host/launcher/run.ts'
 
 // `ota-node run` with a shorter wait before a daemon that died is started again, so that a dozen
 // deaths fit into a test: `launch.js HOME DAEMON...`

@@ -3,8 +3,9 @@
 import test from 'brittle'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { StatusView } from '../../lib/node/index.ts'
-import { keyPairFromSeed, toName } from '../../lib/trust/index.ts'
+import type { StatusView } from '../../lib/node/views.ts'
+import { keyPairFromSeed } from '../../lib/trust/keys.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { publish, tryPublish } from '../demo/proc.ts'
 import { installFirst, isSettled, layApp, openWorld, plan, runs, sayTo, until } from './world.ts'
 

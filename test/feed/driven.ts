@@ -1,4 +1,4 @@
-import type { Clock } from '../../lib/base/index.ts'
+import type { Clock } from '../../lib/base/ports.ts'
 
 export interface DrivenClock extends Clock {
   /** Lets time pass, and whatever waits for it happen. */

@@ -1,8 +1,9 @@
 import { cp } from 'node:fs/promises'
 import test from 'brittle'
-import type { Store } from '../../lib/feed/index.ts'
-import { feedKey } from '../../lib/feed/index.ts'
-import { fromText, KIB, toHex, toText } from '../../lib/base/index.ts'
+import type { Store } from '../../lib/feed/store.ts'
+import { feedKey } from '../../lib/feed/cores.ts'
+import { fromText, toHex, toText } from '../../lib/base/bytes.ts'
+import { KIB } from '../../lib/base/units.ts'
 import { codeOf, disk } from '../artifact/trees.ts'
 import { link, openStore, signer, until } from './stores.ts'
 

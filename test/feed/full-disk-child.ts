@@ -1,9 +1,13 @@
 import { writeFile } from 'node:fs/promises'
 import Hypercore from 'hypercore'
-import { packTree, verifyTree } from '../../lib/artifact/index.ts'
-import { isOtaError, MIB, type Clock } from '../../lib/base/index.ts'
-import { Store } from '../../lib/feed/index.ts'
-import { realClock, realDice } from '../../lib/host/index.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Clock } from '../../lib/base/ports.ts'
+import { MIB } from '../../lib/base/units.ts'
+import { Store } from '../../lib/feed/store.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDice } from '../../lib/host/dice.ts'
 import { artifactOf, disk, noise, writeTree } from '../artifact/trees.ts'
 
 /**

@@ -1,7 +1,7 @@
 import type { TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
-import { MIB } from '../../lib/base/index.ts'
+import { MIB } from '../../lib/base/units.ts'
 import { signer } from './stores.ts'
 
 /** A feed owner who keeps no rules: hypercore itself, in a store of its own. */

@@ -1,6 +1,7 @@
-import { packPatches, packTree, type Pack } from '../../lib/artifact/index.ts'
-import type { Bytes } from '../../lib/base/index.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import { packTree, type Pack } from '../../lib/artifact/pack.ts'
+import { packPatches } from '../../lib/artifact/patch/core.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, prose, writeTree, type Spec } from '../artifact/trees.ts'
 import type { TestStore } from './stores.ts'
 

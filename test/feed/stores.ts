@@ -1,10 +1,13 @@
 import { Transform } from 'node:stream'
 import type { TestContext } from 'brittle'
 import Hypercore from 'hypercore'
-import { Store, type StoreOptions } from '../../lib/feed/index.ts'
-import type { Clock, Facts } from '../../lib/base/index.ts'
-import { realClock, realDice } from '../../lib/host/index.ts'
-import { keyPairFromSeed, type KeyPair } from '../../lib/trust/index.ts'
+import type { StoreOptions } from '../../lib/feed/opened.ts'
+import { Store } from '../../lib/feed/store.ts'
+import type { Facts } from '../../lib/base/errors.ts'
+import type { Clock } from '../../lib/base/ports.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDice } from '../../lib/host/dice.ts'
+import { keyPairFromSeed, type KeyPair } from '../../lib/trust/keys.ts'
 import { disk } from '../artifact/trees.ts'
 
 /** The machine's clock, with timers that keep the test alive. */

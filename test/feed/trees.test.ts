@@ -1,8 +1,10 @@
 import test from 'brittle'
 import { rename } from 'node:fs/promises'
-import { packTree, verifyTree } from '../../lib/artifact/index.ts'
-import { fromHex, fromText, KIB, MIB, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Progress } from '../../lib/feed/index.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { fromHex, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { KIB, MIB } from '../../lib/base/units.ts'
+import type { Progress } from '../../lib/feed/progress.ts'
 import { artifactOf, codeOf, disk, noise, prose, writeTree } from '../artifact/trees.ts'
 import { link, openStore, until } from './stores.ts'
 

@@ -1,5 +1,5 @@
-import { alloc, copy, fromText, type Bytes } from '../../lib/base/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { alloc, copy, fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { hash } from '../../lib/trust/hash.ts'
 
 /**
  * The dice of one run. They come from the seed and the number of the run alone, so that any run can

@@ -1,20 +1,27 @@
 import sodium from 'sodium-native'
-import { alloc, concat, fromText, HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import { armOf, censusInterval, placeOf, Pool, rolloutsOf } from '../../lib/crowd/index.ts'
+import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { armOf } from '../../lib/crowd/bands.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
+import { censusInterval } from '../../lib/crowd/sets/census.ts'
 import {
   decodeEvidence,
   encodeEvidence,
-  sealEvidence,
+  sealEvidence
+} from '../../lib/records/evidence/envelope.ts'
+import {
   type EvidenceBody,
-  type EvidenceDraft
-} from '../../lib/records/index.ts'
-import { sign, type KeyPair } from '../../lib/trust/index.ts'
+  type EvidenceDraft,
+  EVIDENCE
+} from '../../lib/records/evidence/evidence.ts'
+import { sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { idOfStatement, makeMembership, nodePair, person, testNowMs } from '../tools/people.ts'
 import type { Dice } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
 import { network, samples, scenes } from './scenes.ts'
-import { EVIDENCE } from '../../lib/records/evidence/evidence.ts'
 
 /** What nodes, builders, brakes and beacons say, handed to the pool as a peer would. */
 export const evidence: Target = { name: 'evidence', weight: 10, sanity, run }

@@ -1,22 +1,16 @@
 import { readFileSync } from 'node:fs'
-import { equal, fromText, toText, type Bytes } from '../../lib/base/index.ts'
-import {
-  decodeManifest,
-  encodeManifest,
-  packTree,
-  unpackTree,
-  type TreeEntry
-} from '../../lib/artifact/index.ts'
-import {
-  decodeOtaJson,
-  decodePolicy,
-  encodePolicy,
-  type Artifact,
-  type OtaJson,
-  type Policy
-} from '../../lib/records/index.ts'
-import { checkPolicy, compilePlan, readPolicyFile } from '../../lib/rollout/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { equal, fromText, toText, type Bytes } from '../../lib/base/bytes.ts'
+import { decodeManifest, encodeManifest, type TreeEntry } from '../../lib/artifact/manifest.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
+import { decodePolicy, encodePolicy, type Policy } from '../../lib/records/authority/policy.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
+import type { OtaJson } from '../../lib/records/ota-json/types.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
+import { hash } from '../../lib/trust/hash.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import type { Dice } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

@@ -1,15 +1,13 @@
-import { Authority } from '../../lib/authority/index.ts'
-import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  crc32,
-  decodeJournal,
-  decodePointer,
-  encodeJournalLine,
-  encodePointer,
-  type JournalDraft,
-  type Pointer
-} from '../../lib/records/index.ts'
-import { believeNothing, formatJoin, toName, type Believed } from '../../lib/trust/index.ts'
+import { Authority } from '../../lib/authority/authority.ts'
+import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { crc32 } from '../../lib/records/crc.ts'
+import type { JournalDraft } from '../../lib/records/journal-line.ts'
+import { decodeJournal, encodeJournalLine } from '../../lib/records/journal.ts'
+import { decodePointer, encodePointer, type Pointer } from '../../lib/records/pointer.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { bareNode } from '../tools/authority.ts'
 import type { MemoryDisk } from '../tools/memory-disk.ts'
 import { idOf, idOfStatement, testNowMs, wire } from '../tools/people.ts'

@@ -1,5 +1,6 @@
 import sodium from 'sodium-native'
-import { alloc, concat, DAY, equal, MINUTE, type Bytes } from '../../lib/base/index.ts'
+import { alloc, concat, equal, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, MINUTE } from '../../lib/base/units.ts'
 import {
   decodeCertificate,
   decodeInvite,
@@ -9,13 +10,22 @@ import {
   type CertificateFields,
   type InviteFields,
   type Membership
-} from '../../lib/records/index.ts'
-import { sign, Slots, type KeyPair, type Seated } from '../../lib/trust/index.ts'
+} from '../../lib/records/authority/membership.ts'
+import { sign, type KeyPair } from '../../lib/trust/keys.ts'
+import { Slots, type Seated } from '../../lib/trust/slots.ts'
 import { keyOf, makeMembership, nodePair, person, testNowMs } from '../tools/people.ts'
 import type { Dice } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
-import { attempt, demand, refusedWith, taken, written } from './outcome.ts'
-import type { Offered, Outcome, Target } from './outcome.ts'
+import {
+  attempt,
+  demand,
+  refusedWith,
+  taken,
+  written,
+  type Offered,
+  type Outcome,
+  type Target
+} from './outcome.ts'
 import { network, scenes } from './scenes.ts'
 
 /** Invites, certificates and both together, down to who sits in which slot. */

@@ -1,4 +1,4 @@
-import { alloc, concat, copy, fromHex, type Bytes } from '../../lib/base/index.ts'
+import { alloc, concat, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Dice } from './dice.ts'
 
 /** Numbers at the borders of our encodings, and long forms of small ones. */

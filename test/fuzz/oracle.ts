@@ -1,15 +1,13 @@
 import sodium from 'sodium-native'
-import { alloc, equal, isZero, toHex } from '../../lib/base/index.ts'
-import {
-  encodeBody,
-  encodeCanonical,
-  isCritical,
-  ROLE,
-  type KnownBody,
-  type RoleName,
-  type Trust
-} from '../../lib/records/index.ts'
-import { checkProof, type AnyKnown, type Believed, type KnownTrust } from '../../lib/trust/index.ts'
+import { alloc, equal, isZero, toHex } from '../../lib/base/bytes.ts'
+import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
+import { ROLE, type RoleName } from '../../lib/records/authority/roles.ts'
+import { encodeCanonical } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import { isCritical } from '../../lib/records/codec/lists.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { AnyKnown, KnownTrust } from '../../lib/trust/belief/known.ts'
+import { checkProof } from '../../lib/trust/draw.ts'
 import { writtenTrusts } from './scenes.ts'
 
 /**

@@ -1,4 +1,6 @@
-import { isOtaError, type Bytes, type Code } from '../../lib/base/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import type { Dice } from './dice.ts'
 
 /** What one run brought. */

@@ -1,25 +1,21 @@
 import sodium from 'sodium-native'
-import { alloc, equal, fromText, toText, type Bytes } from '../../lib/base/index.ts'
+import { alloc, equal, fromText, toText, type Bytes } from '../../lib/base/bytes.ts'
+import { decodeInvite } from '../../lib/records/authority/membership.ts'
 import {
   cardCanonical,
-  decodeInvite,
   decodeInviteFile,
   encodeAnswer,
   encodeCard,
   encodeInviteFile,
   encodeRequest
-} from '../../lib/records/index.ts'
-import {
-  draftFrom,
-  fromLine,
-  readAnswers,
-  readCard,
-  readRequest,
-  toLine,
-  placesIn,
-  type Desk
-} from '../../lib/publish/index.ts'
-import { formatJoin, parseJoin, sign, toName } from '../../lib/trust/index.ts'
+} from '../../lib/records/people.ts'
+import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { readCard } from '../../lib/publish/papers/card.ts'
+import { fromLine, toLine } from '../../lib/publish/papers/line.ts'
+import { draftFrom, readAnswers, readRequest } from '../../lib/publish/papers/request.ts'
+import { formatJoin, parseJoin } from '../../lib/trust/join.ts'
+import { sign } from '../../lib/trust/keys.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { entryOf, idOf, idOfStatement, makeAnchor, person, testNowMs } from '../tools/people.ts'
 import type { Dice } from './dice.ts'

@@ -1,19 +1,19 @@
-import { concat, copy, equal, fromText, type Bytes } from '../../lib/base/index.ts'
+import { concat, copy, equal, fromText, type Bytes } from '../../lib/base/bytes.ts'
 import {
   decodeManifest,
   encodeManifest,
-  makePatch,
-  packTree,
-  scanTree,
   treeDigest,
-  unpackPatch,
-  unpackTree,
   type Manifest
-} from '../../lib/artifact/index.ts'
+} from '../../lib/artifact/manifest.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { makePatch } from '../../lib/artifact/patch/make.ts'
+import { scanTree } from '../../lib/artifact/scan.ts'
+import { unpackPatch } from '../../lib/artifact/unpack-patch.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
 import { decodePrefix, encodePatch } from '../../lib/artifact/patch/file.ts'
 import { packStream, unpackStream } from '../../lib/artifact/patch/stream-coder.ts'
 import type { Desc, PackedStream } from '../../lib/artifact/patch/desc.ts'
-import type { Artifact } from '../../lib/records/index.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { Dice } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'

@@ -1,13 +1,16 @@
-import { alloc, DAY, toHex, type Bytes } from '../../lib/base/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY } from '../../lib/base/units.ts'
+import type { KnownBody } from '../../lib/records/authority/body.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
 import {
   encodeCanonical,
   type Body,
-  type KnownBody,
-  type Release,
-  type Statement,
-  type Trust
-} from '../../lib/records/index.ts'
-import { admit, believeNothing, type Believed } from '../../lib/trust/index.ts'
+  type Statement
+} from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   drawEntry,
   entryOf,

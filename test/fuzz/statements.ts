@@ -1,13 +1,16 @@
-import { fromText, isOtaError, type Bytes, type Code } from '../../lib/base/index.ts'
+import { fromText, type Bytes } from '../../lib/base/bytes.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
 import {
   decodeStatement,
-  encodeBody,
-  Writer,
   type Entry,
-  type KnownBody,
   type Statement
-} from '../../lib/records/index.ts'
-import { admit, believeNothing, type Believed, type Verdict } from '../../lib/trust/index.ts'
+} from '../../lib/records/authority/statement.ts'
+import { Writer } from '../../lib/records/codec/writer.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit, type Verdict } from '../../lib/trust/intake/admit.ts'
 import { laxTrust } from '../records/lax.ts'
 import { otherSignature, plusOrder } from '../tools/malleable.ts'
 import { foundNetwork, testNowMs, wire } from '../tools/people.ts'

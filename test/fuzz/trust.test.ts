@@ -1,10 +1,10 @@
 import test from 'brittle'
-import { EXIT } from '../../lib/base/index.ts'
-import type { Believed } from '../../lib/trust/index.ts'
+import { EXIT } from '../../lib/base/codes.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
 import { fuzz, targets } from './run.ts'
 import { unlawful } from './oracle.ts'
 import { network, samples, scenes } from './scenes.ts'
-import { believeNothing } from '../../lib/trust/index.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
 
 /** The short run of every test run; `npm run test:trust -- --seed X` throws 100,000. */
 const runs = 3_000

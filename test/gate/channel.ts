@@ -1,5 +1,6 @@
-import { DAY, HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { releasesOf } from '../../lib/rollout/decide/facts.ts'
 import { statusOf } from '../../lib/rollout/decide/queue.ts'
 import { World } from '../rollout/world.ts'

@@ -1,20 +1,21 @@
 // What the fold makes of late failures, of one platform alone, and of those a hold calls up.
 import test from 'brittle'
-import { alloc, HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import { armOf, placeOf, Pool, reporterRank, stageOf, type Rollout } from '../../lib/crowd/index.ts'
-import {
-  encodeEvidence,
-  sealEvidence,
-  type EvidenceBody,
-  type Policy
-} from '../../lib/records/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import { armOf, stageOf } from '../../lib/crowd/bands.ts'
+import { placeOf, reporterRank } from '../../lib/crowd/draws.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Rollout } from '../../lib/crowd/rollouts.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { EvidenceBody } from '../../lib/records/evidence/evidence.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { liarBudget } from '../../lib/rollout/gate/evidence.ts'
 import { judge, thresholds } from '../../lib/rollout/gate/judge.ts'
-import { toE } from '../../lib/crowd/index.ts'
-import { SimDice, simEpochMs } from '../../lib/sim/index.ts'
+import { toE } from '../../lib/crowd/kernel.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
+import { simEpochMs, foundNetwork } from '../../lib/sim/network.ts'
 import { keyOf } from '../../lib/sim/fleet.ts'
-import { foundNetwork } from '../../lib/sim/network.ts'
 
 const nodes = 8_000
 

@@ -1,10 +1,10 @@
 // Absence holds and never halts; one in a hundred that stays away on purpose does not even hold.
 import test from 'brittle'
-import { toHex } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { holdLg, judge, thresholds } from '../../lib/rollout/gate/judge.ts'
-import { SimDice } from '../../lib/sim/index.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
 import { foundNetwork } from '../../lib/sim/network.ts'
 
 test('S62 silence is compared with the controls, and one in a hundred is believed away', (t) => {

@@ -1,18 +1,19 @@
-import { DAY, HOUR, MINUTE, SECOND, toHex } from '../../lib/base/index.ts'
-import { Pool, rolloutsOf, type Fold, type PoolView } from '../../lib/crowd/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import {
-  compilePlan,
-  emptyMemory,
-  readPolicyFile,
-  type DecideInput
-} from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { PoolView } from '../../lib/crowd/pool-view.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { rolloutsOf } from '../../lib/crowd/rollouts.ts'
+import type { Fold } from '../../lib/crowd/sets/fold.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { DecideInput } from '../../lib/rollout/decide/input.ts'
+import { emptyMemory, type Run } from '../../lib/rollout/decide/memory.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { releasesOf } from '../../lib/rollout/decide/facts.ts'
-import type { Run } from '../../lib/rollout/decide/memory.ts'
 import { adopt, advance } from '../../lib/rollout/stages/advance.ts'
 import { Alarm, newRun, type Scene } from '../../lib/rollout/stages/scene.ts'
-import { SimDice, simEpochMs } from '../../lib/sim/index.ts'
-import { foundNetwork } from '../../lib/sim/network.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
+import { simEpochMs, foundNetwork } from '../../lib/sim/network.ts'
 
 /** Counts of one stage: treated, controls, treated failed, controls failed, treated done. */
 export type Counts = readonly [number, number, number, number, number]

@@ -1,10 +1,17 @@
 // Fixed thresholds as others have them, and numbers that are none: at, just above, just below.
 import test from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
-import { compilePlan, metricsOf, readPolicyFile, withFixes } from '../../lib/rollout/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import {
+  metricsOf,
+  isPassed,
+  stopsOf,
+  withExtras,
+  type ExtraStop
+} from '../../lib/rollout/plan/extras.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { compilePlan, withFixes } from '../../lib/rollout/plan/presets.ts'
 import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
-import { isPassed, stopsOf, withExtras, type ExtraStop } from '../../lib/rollout/plan/extras.ts'
-import { decodePolicy, encodePolicy } from '../../lib/records/index.ts'
+import { decodePolicy, encodePolicy } from '../../lib/records/authority/policy.ts'
 
 const share = (percent: number, minSample = 1): ExtraStop => ({
   what: 'failed',

@@ -1,9 +1,9 @@
 // Nodes that were away follow the majority of drawn voters: how often liars are that majority.
 import test from 'brittle'
-import { alloc } from '../../lib/base/index.ts'
+import { alloc } from '../../lib/base/bytes.ts'
 import { VerdictSet } from '../../lib/crowd/sets/verdicts.ts'
-import type { Evidence } from '../../lib/records/index.ts'
-import { SimDice } from '../../lib/sim/index.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
 
 /** 64 drawn voters; liars say that a halted release is completed. */
 function reading(share: number, dice: SimDice): string {

@@ -1,9 +1,9 @@
 // Published figures of others, met to their digits, and what must hold of every e-value.
 import test from 'brittle'
-import { log2q } from '../../lib/crowd/index.ts'
+import { log2q } from '../../lib/crowd/kernel.ts'
 import { ladderLg, lnBuckets, marginBuckets, rungsOf } from '../../lib/rollout/gate/ladder.ts'
 import { combine } from '../../lib/rollout/gate/combine.ts'
-import { SimDice } from '../../lib/sim/index.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
 import { bestRho, betaBinomialMixture, mixtureBound } from './confseq.ts'
 import { maxSprt } from './maxsprt.ts'
 

@@ -1,16 +1,12 @@
 import { assert, nat, property, uint8Array } from 'fast-check'
 import test from 'brittle'
-import { isOtaError, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  decodeAuthIds,
-  decodeAuthWant,
-  decodeExchange,
-  decodePush,
-  decodeSums,
-  decodeWant,
-  fromSetKey,
-  setKey
-} from '../../lib/records/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { decodeAuthIds, decodeAuthWant } from '../../lib/records/frames/authority.ts'
+import { decodePush, decodeWant } from '../../lib/records/frames/evidence.ts'
+import { decodeExchange } from '../../lib/records/frames/link.ts'
+import { fromSetKey, setKey } from '../../lib/records/frames/set-ref.ts'
+import { decodeSums } from '../../lib/records/frames/walk.ts'
 
 import { samples, set } from './samples.ts'
 

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { begin, climb, ground, type Ladder } from '../../lib/gossip/search/ladder.ts'
 
 /** Rungs taken when the ladder is looked at each `everyMs` from 0 to `untilMs`. */

@@ -1,5 +1,6 @@
 import test from 'brittle'
-import { alloc, HOUR } from '../../lib/base/index.ts'
+import { alloc } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
 import { Tending } from '../../lib/gossip/door/tending.ts'
 import { leaverOf } from '../../lib/gossip/leaver.ts'
 import { SimDice } from '../../lib/sim/dice.ts'

@@ -1,9 +1,11 @@
 import test from 'brittle'
-import { alloc, MINUTE, SECOND, toHex, type Bytes, type Clock } from '../../lib/base/index.ts'
-import { formatPeer } from '../../lib/gossip/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Clock } from '../../lib/base/ports.ts'
+import { MINUTE, SECOND } from '../../lib/base/units.ts'
+import { formatPeer } from '../../lib/gossip/door/address.ts'
 import { Passive } from '../../lib/gossip/door/passive.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
-import { HELLO_ROLE } from '../../lib/records/index.ts'
+import { HELLO_ROLE } from '../../lib/records/frames/hello.ts'
 
 /** A clock whose timers run when it is moved. */
 class MovedClock implements Clock {

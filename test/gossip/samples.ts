@@ -1,38 +1,45 @@
-import { alloc, toHex, type Bytes } from '../../lib/base/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
   decodeAuthIds,
   decodeAuthWant,
-  decodeBehind,
-  decodeBuckets,
+  decodeHeads,
+  encodeAuthIds,
+  encodeAuthWant,
+  encodeHeads
+} from '../../lib/records/frames/authority.ts'
+import {
+  decodeHave,
+  decodePush,
+  decodeWant,
+  encodeHave,
+  encodePush,
+  encodeWant
+} from '../../lib/records/frames/evidence.ts'
+import { decodeHello, encodeHello } from '../../lib/records/frames/hello.ts'
+import {
   decodeBye,
   decodeData,
   decodeExchange,
-  decodeHave,
-  decodeHeads,
-  decodeHello,
-  decodeIds,
   decodeProof,
-  decodePush,
-  decodeRuns,
-  decodeSums,
-  decodeWant,
-  encodeAuthIds,
-  encodeAuthWant,
-  encodeBuckets,
-  encodeBehind,
   encodeBye,
   encodeData,
   encodeExchange,
-  encodeHave,
-  encodeHeads,
-  encodeHello,
+  encodeProof
+} from '../../lib/records/frames/link.ts'
+import {
+  decodeBehind,
+  decodeRuns,
+  encodeBehind,
+  encodeRuns
+} from '../../lib/records/frames/standing.ts'
+import {
+  decodeBuckets,
+  decodeIds,
+  decodeSums,
+  encodeBuckets,
   encodeIds,
-  encodeProof,
-  encodePush,
-  encodeRuns,
-  encodeSums,
-  encodeWant
-} from '../../lib/records/index.ts'
+  encodeSums
+} from '../../lib/records/frames/walk.ts'
 
 const fill = (size: number, byte: number): Bytes => alloc(size).fill(byte)
 export const set = { type: 32, subject: fill(8, 2), a: 0, b: 3, c: 300 }

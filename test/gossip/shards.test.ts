@@ -1,6 +1,6 @@
 import { assert, integer, property } from 'fast-check'
 import test from 'brittle'
-import { alloc, toHex } from '../../lib/base/index.ts'
+import { alloc, toHex } from '../../lib/base/bytes.ts'
 import { meetingsFor, shardBitsFor, shardOf, topicOf } from '../../lib/gossip/door/shards.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
 import type { Graph } from '../bench/scale/graph.ts'

@@ -1,12 +1,15 @@
 import test from 'brittle'
-import { alloc, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { MINUTE } from '../../lib/base/units.ts'
 import type { Peer } from '../../lib/gossip/peer.ts'
 import type { Hub } from '../../lib/gossip/ports.ts'
 import type { Spread } from '../../lib/gossip/spread.ts'
 import { Walk } from '../../lib/gossip/walk/walk.ts'
-import { decodeIds, FRAME, type SetRef } from '../../lib/records/index.ts'
+import { FRAME } from '../../lib/records/frames/index.ts'
+import type { SetRef } from '../../lib/records/frames/set-ref.ts'
+import { decodeIds } from '../../lib/records/frames/walk.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { hash } from '../../lib/trust/hash.ts'
 import { DrivenClock } from '../net/clocks.ts'
 
 /** A set of thousands, as the memberships of a large fleet are, and a peer that has none of it. */

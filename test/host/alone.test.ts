@@ -1,8 +1,11 @@
 import { symlink } from 'node:fs/promises'
 import test from 'brittle'
-import { verifyTree } from '../../lib/artifact/index.ts'
-import { isOtaError, KIB, type Disk } from '../../lib/base/index.ts'
-import { aloneDisk, realDisk } from '../../lib/host/index.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Disk } from '../../lib/base/ports.ts'
+import { KIB } from '../../lib/base/units.ts'
+import { aloneDisk } from '../../lib/host/alone.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import { noise, packFolder, writeTree } from '../artifact/trees.ts'
 
 /** What a deed gives, or the error it throws, in words that can be compared. */

@@ -1,19 +1,13 @@
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
-import { equal, isOtaError, OtaError, toHex } from '../../lib/base/index.ts'
-import {
-  buildSource,
-  closeWorkshop,
-  makeBundle,
-  openSource,
-  packBuilt,
-  realDisk,
-  type BundleFrom,
-  type OpenSource,
-  type Workshop
-} from '../../lib/host/index.ts'
-import { recipeFile } from '../../lib/records/index.ts'
+import { equal, toHex } from '../../lib/base/bytes.ts'
+import { isOtaError, OtaError } from '../../lib/base/errors.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { buildSource, openSource, packBuilt, type OpenSource } from '../../lib/host/source/build.ts'
+import { makeBundle, type BundleFrom } from '../../lib/host/source/git.ts'
+import { closeWorkshop, type Workshop } from '../../lib/host/source/workshop.ts'
+import { recipeFile } from '../../lib/records/recipe.ts'
 import { findTools, hasVersion } from '../../lib/host/source/toolchain.ts'
 import {
   buildScript,

@@ -1,7 +1,8 @@
 import { chmod, readFile, stat, writeFile } from 'node:fs/promises'
 import test from 'brittle'
-import { packTree, unpackTree } from '../../lib/artifact/index.ts'
-import { realDisk } from '../../lib/host/index.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { unpackTree } from '../../lib/artifact/unpack.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import { codeOf, packFolder, writeTree } from '../artifact/trees.ts'
 
 async function verified(top: string, mode: number): Promise<string> {

@@ -3,8 +3,11 @@ import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 
 import { createServer, type Server } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
-import { isOtaError, MIB, toText } from '../../lib/base/index.ts'
-import { findJail, runJailed, type Jail, type JailEnd, type JailJob } from '../../lib/host/index.ts'
+import { toText } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { MIB } from '../../lib/base/units.ts'
+import { findJail, runJailed, type Jail } from '../../lib/host/jail/jail.ts'
+import type { JailEnd, JailJob } from '../../lib/host/jail/job.ts'
 
 const limits = {
   timeMs: 20_000,
@@ -195,8 +198,10 @@ test('what others of its user run takes no process from a jail', { skip }, async
 test('a jail dies with whoever started it', { skip }, async (t) => {
   for (const { kind } of found) {
     const work = await t.tmp()
-    const index = new URL('../../lib/host/index.js', import.meta.url).href
-    const code = `import { findJail, runJailed } from '${index}'
+    const finder = new URL('../../lib/host/jail/jail.js', import.meta.url).href
+    const runner = new URL('../../lib/host/jail/jail.js', import.meta.url).href
+    const code = `import { findJail } from '${finder}'
+      import { runJailed } from '${runner}'
       const { jail } = await findJail({ kinds: ['${kind}'] })
       const script = 'echo up > /work/up; while :; do date +%N > /work/beat; sleep 0.02; done'
       await runJailed(jail, { argv: ['sh', '-c', script], cwd: '/work', readOnly: [],

@@ -1,4 +1,4 @@
-import { runLauncher } from '../../lib/host/index.ts'
+import { runLauncher } from '../../lib/host/launcher/run.ts'
 
 // A launcher for tests, in a process of its own: `launch.js HOME DAEMON...`
 const [home = '', ...daemon] = process.argv.slice(2)

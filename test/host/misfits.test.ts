@@ -1,6 +1,7 @@
 import test, { type TestContext } from 'brittle'
-import { findJail, noLocalApp, type LocalApp } from '../../lib/host/index.ts'
-import type { Reason } from '../../lib/cutover/index.ts'
+import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
+import { findJail } from '../../lib/host/jail/jail.ts'
+import type { Reason } from '../../lib/cutover/reasons.ts'
 import { Conductor, releases, type AppName } from './conductor.ts'
 import { ask, home, upgraded } from './state-live.ts'
 

@@ -3,14 +3,14 @@ import test, { type TestContext } from 'brittle'
 import { mkdirSync, readFileSync, utimesSync, writeFileSync } from 'node:fs'
 import { connect } from 'node:net'
 import { join } from 'node:path'
-import { socketPath } from '../../lib/host/index.ts'
+import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import { onLines, sendLine } from '../../lib/host/launcher/lines.ts'
 import { packagedName } from '../../lib/host/launcher/own/packaged.ts'
 import { beginFrom, readPointer } from '../../lib/host/launcher/own/papers.ts'
 import { daemonIn } from '../../lib/host/launcher/own/script.ts'
 import { Succession } from '../../lib/host/launcher/own/succession.ts'
-import { encodePointer, type Pointer } from '../../lib/records/index.ts'
-import { fromName } from '../../lib/trust/index.ts'
+import { encodePointer, type Pointer } from '../../lib/records/pointer.ts'
+import { fromName } from '../../lib/trust/names.ts'
 
 const [one, two] = ['y', 'b'].map((letter) => letter.repeat(51) + 'y') as [string, string]
 

@@ -1,7 +1,7 @@
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
-import { isQuarantined } from '../../lib/cutover/index.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import { Conductor, type Laid } from './conductor.ts'
 import { ask } from './load.ts'

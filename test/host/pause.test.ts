@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import test from 'brittle'
-import { findJail, noLocalApp } from '../../lib/host/index.ts'
+import { noLocalApp } from '../../lib/host/app/runspec.ts'
+import { findJail } from '../../lib/host/jail/jail.ts'
 import { Conductor, releases, type Laid } from './conductor.ts'
 import { makeTree } from './rig.ts'
 import { ask, home } from './state-live.ts'

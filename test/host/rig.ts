@@ -2,15 +2,18 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
-import type { Event, SlotName } from '../../lib/cutover/index.ts'
-import { noLocalApp, realClock, realDisk, type LauncherView } from '../../lib/host/index.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { SlotName } from '../../lib/cutover/state.ts'
+import { noLocalApp, makeRunSpec, readOtaJson, writeRunSpec } from '../../lib/host/app/runspec.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import type { LauncherView } from '../../lib/host/launcher/config.ts'
 import { LauncherClient } from '../../lib/host/app/client.ts'
 import {
   Processes,
   type MetricListener,
   type ProcessCommand
 } from '../../lib/host/app/processes.ts'
-import { makeRunSpec, readOtaJson, writeRunSpec } from '../../lib/host/app/runspec.ts'
 import { Home } from '../../lib/host/files/home.ts'
 
 const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }

@@ -2,12 +2,20 @@ import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { fromText, isOtaError } from '../../lib/base/index.ts'
-import { makeRunSpec, noLocalApp, readRunSpec } from '../../lib/host/app/runspec.ts'
-import { writeRunSpec, type LocalApp, type RunSpec } from '../../lib/host/app/runspec.ts'
-import { realDisk } from '../../lib/host/index.ts'
+import { fromText } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import {
+  makeRunSpec,
+  noLocalApp,
+  readRunSpec,
+  writeRunSpec,
+  type LocalApp,
+  type RunSpec
+} from '../../lib/host/app/runspec.ts'
+import { realDisk } from '../../lib/host/disk.ts'
 import { planOf } from '../../lib/host/state/plan.ts'
-import { decodeOtaJson, type OtaJson } from '../../lib/records/index.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
+import type { OtaJson } from '../../lib/records/ota-json/types.ts'
 import { Lab, one, two } from './state-lab.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' }

@@ -1,24 +1,26 @@
 import { chmod, cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import type { Facts as LogFacts } from '../../lib/base/index.ts'
+import type { Facts as LogFacts } from '../../lib/base/errors.ts'
 import {
-  findJail,
   noLocalApp,
-  realClock,
-  realDisk,
-  Rehearsal,
-  readShadowReport,
-  type JailFound,
   type LocalApp,
+  makeRunSpec,
+  readOtaJson,
+  writeRunSpec
+} from '../../lib/host/app/runspec.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { findJail, type JailFound } from '../../lib/host/jail/jail.ts'
+import {
+  Rehearsal,
   type RehearsalCommand,
-  type RehearsalOptions,
-  type ShadowReport
-} from '../../lib/host/index.ts'
+  type RehearsalOptions
+} from '../../lib/host/shadow/rehearsal.ts'
+import { readShadowReport, type ShadowReport } from '../../lib/host/shadow/report.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import { layParams } from '../../lib/host/app/params.ts'
-import { makeRunSpec, readOtaJson, writeRunSpec } from '../../lib/host/app/runspec.ts'
-import type { Event } from '../../lib/cutover/index.ts'
-import type { Pair } from '../../lib/records/index.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { Pair } from '../../lib/records/pointer.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
 /** Containers and hardened kernels permit no namespaces: there is nothing to run then. */

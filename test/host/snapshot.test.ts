@@ -14,14 +14,11 @@ import {
 import { createServer } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
-import { MIB } from '../../lib/base/index.ts'
-import {
-  copyState,
-  realClock,
-  realDisk,
-  takeSnapshot,
-  type CopyResult
-} from '../../lib/host/index.ts'
+import { MIB } from '../../lib/base/units.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { copyState, type CopyResult } from '../../lib/host/snapshot/copy.ts'
+import { takeSnapshot } from '../../lib/host/snapshot/take.ts'
 import { stayInJail } from '../../lib/host/jail/stay.ts'
 import { ownNode } from '../../lib/host/jail/own.ts'
 import { canOverlay, canReflink } from '../../lib/host/snapshot/ways.ts'

@@ -1,10 +1,10 @@
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
-import { fromText, toHex } from '../../lib/base/index.ts'
-import { findJail, type Jail } from '../../lib/host/index.ts'
-import { recipeFile } from '../../lib/records/index.ts'
-import { hash } from '../../lib/trust/index.ts'
+import { fromText, toHex } from '../../lib/base/bytes.ts'
+import { findJail, type Jail } from '../../lib/host/jail/jail.ts'
+import { recipeFile } from '../../lib/records/recipe.ts'
+import { hash } from '../../lib/trust/hash.ts'
 
 /** The jail of this machine; null in containers and on kernels that permit no namespaces. */
 export const jail: Jail | null = await findJail().then((found) =>

@@ -1,7 +1,7 @@
 import { existsSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
-import type { Event } from '../../lib/cutover/index.ts'
-import type { Pair } from '../../lib/records/index.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { Pair } from '../../lib/records/pointer.ts'
 import { Lab, one, skip, two } from './state-lab.ts'
 
 interface OnTrial {

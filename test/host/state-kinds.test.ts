@@ -1,6 +1,7 @@
 import test from 'brittle'
 import { lostKind, resultFault, type Side } from '../../lib/host/state/account.ts'
-import type { CheckResult, Kind, StateRules } from '../../lib/records/index.ts'
+import type { CheckResult } from '../../lib/records/ota-json/result.ts'
+import type { Kind, StateRules } from '../../lib/records/ota-json/types.ts'
 
 type Kinds = Readonly<Record<string, Partial<Kind>>>
 type Counts = Readonly<Record<string, number | readonly [number, string]>>

@@ -2,7 +2,7 @@ import { mkdir } from 'node:fs/promises'
 import { request } from 'node:http'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { noLocalApp } from '../../lib/host/index.ts'
+import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { Launcher } from '../../lib/host/launcher/main.ts'
 import { Conductor, releases, type AppName } from './conductor.ts'
 

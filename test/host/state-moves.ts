@@ -1,8 +1,8 @@
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import type { Event } from '../../lib/cutover/index.ts'
-import type { Pair } from '../../lib/records/index.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import type { Pair } from '../../lib/records/pointer.ts'
 import { Lab, two } from './state-lab.ts'
 
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }

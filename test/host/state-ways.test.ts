@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { isQuarantined } from '../../lib/cutover/index.ts'
+import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { releases } from './conductor.ts'
 import { skip } from './state-lab.ts'
 import { ask, daemon, home, upgraded } from './state-live.ts'

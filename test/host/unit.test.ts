@@ -5,7 +5,7 @@ import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import { isUnitOf, unitFiles, type UnitOf } from '../../lib/host/unit/unit.ts'
 
 const demo: UnitOf = {

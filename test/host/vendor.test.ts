@@ -1,9 +1,10 @@
 // Which dependencies a source has that its recipe does not list, and how they are named.
 import test from 'brittle'
-import { isOtaError, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Manifest, TreeEntry } from '../../lib/artifact/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Manifest, TreeEntry } from '../../lib/artifact/manifest.ts'
 import { checkDependencies, hashAt } from '../../lib/host/source/vendor.ts'
-import type { Recipe } from '../../lib/records/index.ts'
+import type { Recipe } from '../../lib/records/recipe.ts'
 
 const file = (path: string): TreeEntry => {
   return { tag: 'file', path, exec: false, size: 1, hash: new Uint8Array(32).fill(path.length) }

@@ -1,15 +1,13 @@
 import type { TestContext } from 'brittle'
-import { alloc, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type Offer } from '../../lib/crowd/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Offer } from '../../lib/crowd/ports.ts'
 import type { AuthorityRoom } from '../../lib/gossip/source.ts'
-import type { Evidence } from '../../lib/records/index.ts'
-import {
-  authorityDigest,
-  signEvidence,
-  verifyEvidence,
-  type KeyPair
-} from '../../lib/trust/index.ts'
-import type { Authority } from '../../lib/authority/index.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import type { KeyPair } from '../../lib/trust/keys.ts'
+import { signEvidence, verifyEvidence } from '../../lib/trust/sign.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
+import type { Authority } from '../../lib/authority/authority.ts'
 import {
   foundNetwork,
   idOfStatement,

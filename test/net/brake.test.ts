@@ -1,6 +1,8 @@
 import test from 'brittle'
-import { toHex, type Bytes } from '../../lib/base/index.ts'
-import { BYE, encodePush, FRAME } from '../../lib/records/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { encodePush } from '../../lib/records/frames/evidence.ts'
+import { FRAME } from '../../lib/records/frames/index.ts'
+import { BYE } from '../../lib/records/frames/link.ts'
 import { pairOf, sameBelief, until } from './world.ts'
 import {
   actNetwork,

@@ -1,5 +1,5 @@
-import type { Clock } from '../../lib/base/index.ts'
-import { realClock } from '../../lib/host/index.ts'
+import type { Clock } from '../../lib/base/ports.ts'
+import { realClock } from '../../lib/host/clock.ts'
 
 /** Long enough for whatever waits on loopback to be through before its time is up. */
 const momentMs = 300

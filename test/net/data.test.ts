@@ -1,6 +1,6 @@
 import test from 'brittle'
-import { verifyTree } from '../../lib/artifact/index.ts'
-import { KIB, MIB, MINUTE } from '../../lib/base/index.ts'
+import { verifyTree } from '../../lib/artifact/verify.ts'
+import { KIB, MIB, MINUTE } from '../../lib/base/units.ts'
 import { disk } from '../artifact/trees.ts'
 import { drivenClock } from '../feed/driven.ts'
 import { bytesOver, makeCarrier, publishNoise, type Carrier } from './data.ts'

@@ -1,15 +1,10 @@
 import HyperDHT from 'hyperdht'
-import { alloc, copy, type Bytes } from '../../lib/base/index.ts'
+import { alloc, copy, type Bytes } from '../../lib/base/bytes.ts'
 import { Channel } from '../../lib/gossip/channel.ts'
-import { parsePeer } from '../../lib/gossip/index.ts'
-import {
-  decodeBye,
-  decodeHello,
-  encodeHello,
-  FRAME,
-  type FrameNumber,
-  type Hello
-} from '../../lib/records/index.ts'
+import { parsePeer } from '../../lib/gossip/door/address.ts'
+import { decodeHello, encodeHello, type Hello } from '../../lib/records/frames/hello.ts'
+import { FRAME, type FrameNumber } from '../../lib/records/frames/index.ts'
+import { decodeBye } from '../../lib/records/frames/link.ts'
 import { nowMs, until, type TestNetwork } from './world.ts'
 
 interface Stream {

@@ -1,10 +1,14 @@
 import test from 'brittle'
-import { alloc, equal, HOUR, MINUTE, SECOND, toHex } from '../../lib/base/index.ts'
+import { alloc, equal, toHex } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { actNetwork, actNode, beaconBy, namedBy } from './acts.ts'
 import { byes, dialAsRogue, greeted, hello, type Rogue } from './rogue.ts'
 import { DrivenClock, impatient } from './clocks.ts'
 import { makeNetwork, makeNode, pairOf, sameBelief, until, type Node } from './world.ts'
-import { BYE, decodeBuckets, encodeHello, FRAME, HELLO_ROLE } from '../../lib/records/index.ts'
+import { encodeHello, HELLO_ROLE } from '../../lib/records/frames/hello.ts'
+import { FRAME } from '../../lib/records/frames/index.ts'
+import { BYE } from '../../lib/records/frames/link.ts'
+import { decodeBuckets } from '../../lib/records/frames/walk.ts'
 
 /** A rung each three tenths of a second. */
 const hurried = () => impatient(5 * MINUTE)

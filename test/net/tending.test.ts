@@ -1,6 +1,6 @@
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { DrivenClock, impatient } from './clocks.ts'
 import { makeNetwork, makeNode, sameBelief, until, type Node } from './world.ts'
 

@@ -1,10 +1,12 @@
 import createTestnet from '@hyperswarm/testnet'
 import test, { type TestContext } from 'brittle'
-import type { Authority } from '../../lib/authority/index.ts'
-import { alloc } from '../../lib/base/index.ts'
-import { censusInterval, Pool, type PoolOptions } from '../../lib/crowd/index.ts'
-import { realClock } from '../../lib/host/index.ts'
-import { signEvidence } from '../../lib/trust/index.ts'
+import type { Authority } from '../../lib/authority/authority.ts'
+import { alloc } from '../../lib/base/bytes.ts'
+import type { PoolOptions } from '../../lib/crowd/pool-view.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { censusInterval } from '../../lib/crowd/sets/census.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import {
   item,
   makeNetwork,

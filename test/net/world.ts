@@ -1,43 +1,31 @@
-import { Authority } from '../../lib/authority/index.ts'
-import {
-  alloc,
-  concat,
-  copy,
-  DAY,
-  equal,
-  fromText,
-  toHex,
-  type Bytes,
-  type Clock,
-  type Log
-} from '../../lib/base/index.ts'
-import type { EvidencePool, Offer, SetRef, SetView } from '../../lib/crowd/index.ts'
-import { Wire, type WireOptions } from '../../lib/gossip/index.ts'
+import { Authority } from '../../lib/authority/authority.ts'
+import { alloc, concat, copy, equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Clock, Log } from '../../lib/base/ports.ts'
+import { DAY } from '../../lib/base/units.ts'
+import type { EvidencePool, Offer, SetRef, SetView } from '../../lib/crowd/ports.ts'
+import type { WireOptions } from '../../lib/gossip/options.ts'
+import { Wire } from '../../lib/gossip/wire.ts'
 import type { AuthorityRoom } from '../../lib/gossip/source.ts'
-import { realClock, realDice } from '../../lib/host/index.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDice } from '../../lib/host/dice.ts'
+import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
 import {
-  decodeStatement,
-  encodeBody,
   encodeCertificate,
   encodeInvite,
-  encodeMembership,
-  encodeCanonical,
-  encodeStatement,
-  ROLE,
-  setKey,
-  type KnownBody,
-  type Role,
-  type Trust
-} from '../../lib/records/index.ts'
+  encodeMembership
+} from '../../lib/records/authority/membership.ts'
+import { ROLE, type Role } from '../../lib/records/authority/roles.ts'
 import {
-  hash,
-  keyPairFromSeed,
-  networkIdOf,
-  networkOfFirst,
-  sign,
-  signStatement,
-  type KeyPair
-} from '../../lib/trust/index.ts'
+  decodeStatement,
+  encodeCanonical,
+  encodeStatement
+} from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import { setKey } from '../../lib/records/frames/set-ref.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { networkIdOf, networkOfFirst } from '../../lib/trust/ids.ts'
+import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
+import { signStatement } from '../../lib/trust/sign.ts'
 
 import { MemoryDisk } from '../tools/memory-disk.ts'
 

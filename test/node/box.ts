@@ -1,32 +1,27 @@
-import { Authority } from '../../lib/authority/index.ts'
-import { unreachable, type Bytes, type Facts } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import {
-  applyLine,
-  emptyState,
-  recover,
-  type Command,
-  type Event,
-  type Found,
-  type SlotName,
-  type State,
-  type Step,
-  plainPlan,
-  type HandoverPlan
-} from '../../lib/cutover/index.ts'
+import { Authority } from '../../lib/authority/authority.ts'
+import { unreachable } from '../../lib/base/assert.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import type { Facts } from '../../lib/base/errors.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Command } from '../../lib/cutover/commands.ts'
+import type { Step } from '../../lib/cutover/edges/turn.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { applyLine, emptyState } from '../../lib/cutover/fold.ts'
+import { recover, type Found } from '../../lib/cutover/recover.ts'
+import { type SlotName, type State, plainPlan, type HandoverPlan } from '../../lib/cutover/state.ts'
 import { Home } from '../../lib/host/files/home.ts'
-import type { LauncherView } from '../../lib/host/index.ts'
-import type { PeerView } from '../../lib/gossip/index.ts'
-import {
-  Node,
-  Said,
-  type EraPorts,
-  type NodeOptions,
-  type NodeParts
-} from '../../lib/node/index.ts'
-import type { JournalDraft, Pointer, Statement } from '../../lib/records/index.ts'
+import type { LauncherView } from '../../lib/host/launcher/config.ts'
+import type { PeerView } from '../../lib/gossip/options.ts'
+import { Said } from '../../lib/authority/said.ts'
+import type { EraPorts } from '../../lib/node/eras/ports.ts'
+import { Node } from '../../lib/node/node.ts'
+import type { NodeOptions, NodeParts } from '../../lib/node/ports.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { JournalDraft } from '../../lib/records/journal-line.ts'
+import type { Pointer } from '../../lib/records/pointer.ts'
 import { SimClock } from '../../lib/sim/clock.ts'
-import { formatJoin, type Verdict } from '../../lib/trust/index.ts'
+import type { Verdict } from '../../lib/trust/intake/admit.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
 import { FakeStore } from './fake-store.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { nodePair, testNowMs, wire, type TestNetwork } from '../tools/people.ts'

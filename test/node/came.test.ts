@@ -1,9 +1,10 @@
 // Bytes that come as a file while a node waits for peers who do not come: it takes them at once.
 import test from 'brittle'
-import { HOUR, MINUTE, OtaError, SECOND } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { foundNetwork, idOf, idOfStatement, makeRelease, signRelease } from '../tools/people.ts'
 import { Box } from './box.ts'
 

@@ -1,11 +1,12 @@
 // A date that is left to the fleet, on real nodes that hear each other's censuses: all of them lock
 // it in, or none does, and who is cut off with a part of the fleet decides nothing.
 import test, { type TestContext } from 'brittle'
-import { DAY, HOUR, MINUTE } from '../../lib/base/index.ts'
-import type { EraPorts } from '../../lib/node/index.ts'
-import type { Era, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { EraPorts } from '../../lib/node/eras/ports.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   headUnder,

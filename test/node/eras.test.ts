@@ -1,11 +1,13 @@
 // One node across the date of an era: warned before, switched at the date, stopped where the
 // release lacks it, and started again with one that does not.
 import test, { type TestContext } from 'brittle'
-import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/index.ts'
-import type { EraPorts } from '../../lib/node/index.ts'
-import type { Era, Release, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { EraPorts } from '../../lib/node/eras/ports.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   headUnder,

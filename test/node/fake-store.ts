@@ -1,5 +1,5 @@
-import type { Bytes } from '../../lib/base/index.ts'
-import type { NodeParts } from '../../lib/node/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import type { NodeParts } from '../../lib/node/ports.ts'
 
 type Store = NodeParts['store']
 

@@ -1,17 +1,18 @@
 // S19: what was permitted when it was fetched is asked again in the moment before it takes charge.
 import test from 'brittle'
-import { HOUR, MINUTE, type Bytes } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
 import { judgeNow } from '../../lib/node/guards.ts'
-import { withAssent, type Control, type Policy, type Statement } from '../../lib/records/index.ts'
-import type { Moment } from '../../lib/rollout/index.ts'
-import {
-  admit,
-  believeNothing,
-  releaseOf,
-  type Believed,
-  type KnownRelease
-} from '../../lib/trust/index.ts'
+import { withAssent } from '../../lib/records/authority/assent.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Moment } from '../../lib/rollout/decide/against.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { KnownRelease } from '../../lib/trust/belief/known.ts'
+import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,

@@ -1,8 +1,10 @@
 // What the evidence must not forget over a restart, and a file that cannot be read.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, OtaError, toHex } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import { KeptFile } from '../../lib/node/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { KeptFile } from '../../lib/node/kept.ts'
 import { attest, beacon, believing, brake } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {

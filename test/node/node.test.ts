@@ -1,10 +1,12 @@
 // One whole node in a box: real conductor, intake, evidence and upgrade machine; machine, feeds and
 // network are fakes at the ports. Events come in, and what is done is read off in its order.
 import test, { type TestContext } from 'brittle'
-import { HOUR, isOtaError, MINUTE, OtaError, SECOND } from '../../lib/base/index.ts'
-import type { Release, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { isOtaError, OtaError } from '../../lib/base/errors.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOf,

@@ -1,11 +1,13 @@
 // An operator says no, and it stays no: over restarts, until it is taken back, and no further.
 import test, { type TestContext } from 'brittle'
-import { DAY, HOUR, MINUTE } from '../../lib/base/index.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { zoneOffset } from '../../lib/cli/node/config/zone.ts'
-import type { NodeOptions } from '../../lib/node/index.ts'
-import type { Release, Statement, Window } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import type { NodeOptions } from '../../lib/node/ports.ts'
+import type { Window } from '../../lib/records/authority/policy.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOfStatement,

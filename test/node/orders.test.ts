@@ -2,12 +2,20 @@
 // order is given to the machine itself, and telling it a second time must tell it nothing.
 import test from 'brittle'
 import { assert, constantFrom, property, record, subarray } from 'fast-check'
-import { HOUR, MINUTE, type Bytes } from '../../lib/base/index.ts'
-import { emptyState, step, type Event, type State } from '../../lib/cutover/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { emptyState } from '../../lib/cutover/fold.ts'
+import type { State } from '../../lib/cutover/state.ts'
+import { step } from '../../lib/cutover/step.ts'
 import { ordersOf } from '../../lib/node/orders.ts'
-import type { Release, Statement } from '../../lib/records/index.ts'
-import type { Act, Decision } from '../../lib/rollout/index.ts'
-import { admit, believeNothing, toName, type Believed } from '../../lib/trust/index.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Act, Decision } from '../../lib/rollout/decide/decision.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { toName } from '../../lib/trust/names.ts'
 import {
   foundNetwork,
   idOfStatement,

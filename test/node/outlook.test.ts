@@ -1,9 +1,11 @@
 // Whether a node sees all there is: what it tells, what it shows, and when it searches.
 import test, { type TestContext } from 'brittle'
-import { DAY, HOUR, MINUTE, SECOND, type Bytes } from '../../lib/base/index.ts'
-import type { Evidence, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { attest, beacon, brake } from '../tools/acts.ts'
 import {
   foundNetwork,

@@ -1,6 +1,6 @@
 // The one loop of a node: deeds in order, one at a time, and none after one that failed.
 import test from 'brittle'
-import { OtaError } from '../../lib/base/index.ts'
+import { OtaError } from '../../lib/base/errors.ts'
 import { Queue } from '../../lib/node/queue.ts'
 
 /** A deed that goes on when it is told to. */

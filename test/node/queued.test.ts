@@ -1,8 +1,8 @@
 // A newer release that waits behind a rollout is named, whether or not this node is through it.
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { foundNetwork, idOfStatement, makeRelease, signRelease } from '../tools/people.ts'
 import { Box } from './box.ts'
 

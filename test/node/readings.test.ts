@@ -1,8 +1,8 @@
 // What an app reports of itself becomes one small number per metric, over restarts of the daemon.
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
-import { Readings } from '../../lib/node/index.ts'
-import type { MetricSpec } from '../../lib/rollout/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Readings } from '../../lib/node/readings.ts'
+import type { MetricSpec } from '../../lib/rollout/plan/extras.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 
 const p95: MetricSpec = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 }

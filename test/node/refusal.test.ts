@@ -1,8 +1,10 @@
 // A node is asked by its operator to take a release: what stands against it is refused by code,
 // what only takes its time is not. Real statements, real decisions, the views of the daemon.
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND, type Bytes } from '../../lib/base/index.ts'
-import { emptyState, type State } from '../../lib/cutover/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { emptyState } from '../../lib/cutover/fold.ts'
+import type { State } from '../../lib/cutover/state.ts'
 import { refusalOf } from '../../lib/node/refusal.ts'
 import { tellsOnly, type Shown } from '../../lib/node/shown.ts'
 import { noWords } from '../../lib/node/operator/words.ts'
@@ -10,14 +12,11 @@ import { statusOf } from '../../lib/node/status.ts'
 import { whyOf } from '../../lib/node/why.ts'
 import type { WhyView } from '../../lib/node/views.ts'
 import { conditionOrder } from '../../lib/rollout/decide/decision.ts'
-import {
-  decide,
-  readPolicyFile,
-  type DecideInput,
-  type SelfFacts
-} from '../../lib/rollout/index.ts'
-import { wireVersions } from '../../lib/records/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { decide } from '../../lib/rollout/decide/decide.ts'
+import type { DecideInput, SelfFacts } from '../../lib/rollout/decide/input.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { wireVersions } from '../../lib/records/frames/standing.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { nodePair } from '../tools/people.ts'
 import { World } from '../rollout/world.ts'
 

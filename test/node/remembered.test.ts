@@ -1,8 +1,13 @@
 // What a node remembers of its own upgrades, over whole stories of the upgrade machine: each step
 // of a machine on paper is handed on as the conductor does it.
 import test from 'brittle'
-import { HOUR, unreachable } from '../../lib/base/index.ts'
-import { dueMs, plainPlan, step, type Command, type Event } from '../../lib/cutover/index.ts'
+import { unreachable } from '../../lib/base/assert.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import type { Command } from '../../lib/cutover/commands.ts'
+import { dueMs } from '../../lib/cutover/edges/tick.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { plainPlan } from '../../lib/cutover/state.ts'
+import { step } from '../../lib/cutover/step.ts'
 import { afterStep, notesOf, readRemembered, type Remembered } from '../../lib/node/remembered.ts'
 import { installed } from '../cutover/upgrades.ts'
 import { releaseA, releaseB, releaseC, type World } from '../cutover/world.ts'

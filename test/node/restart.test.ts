@@ -1,10 +1,12 @@
 // One whole node in a box that is a control: it enrols, starts anew what it runs, and says so; and
 // what breaks by itself after its trial is told.
 import test, { type TestContext } from 'brittle'
-import { HOUR, MINUTE, SECOND, toHex } from '../../lib/base/index.ts'
-import type { Policy, Statement } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { foundNetwork, idOfStatement, makeRelease, nodePair, signRelease } from '../tools/people.ts'
 import { Box } from './box.ts'
 

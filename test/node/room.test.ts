@@ -1,7 +1,9 @@
 // A disk that was too full for a release: it is looked at before the next try is due.
 import test from 'brittle'
-import { MINUTE } from '../../lib/base/index.ts'
-import { emptyState, type Event, type State } from '../../lib/cutover/index.ts'
+import { MINUTE } from '../../lib/base/units.ts'
+import type { Event } from '../../lib/cutover/events.ts'
+import { emptyState } from '../../lib/cutover/fold.ts'
+import type { State } from '../../lib/cutover/state.ts'
 import { Room } from '../../lib/node/room.ts'
 
 const release = 'a'.repeat(52)

@@ -2,10 +2,11 @@
 // statements under one number are equivocation, and would take it out of the evidence.
 import test from 'brittle'
 import { assert, asyncProperty, uint8Array } from 'fast-check'
-import { concat, OtaError, type Bytes } from '../../lib/base/index.ts'
-import { Said } from '../../lib/node/index.ts'
-import type { Evidence, EvidenceDraft } from '../../lib/records/index.ts'
-import { verifyEvidence } from '../../lib/trust/index.ts'
+import { concat, type Bytes } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { Said } from '../../lib/authority/said.ts'
+import type { Evidence, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
+import { verifyEvidence } from '../../lib/trust/sign.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { idOf, nodePair } from '../tools/people.ts'
 

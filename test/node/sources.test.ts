@@ -1,8 +1,12 @@
 // S93: whose first look at a network may be believed. Real statements; the clock is a number.
 import test from 'brittle'
-import { MINUTE, SECOND, type Bytes } from '../../lib/base/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { MINUTE, SECOND } from '../../lib/base/units.ts'
 import { Sources, type Sight } from '../../lib/node/sources.ts'
-import { admit, believeNothing, type Believed, type Checkpoint } from '../../lib/trust/index.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import type { Checkpoint } from '../../lib/trust/belief/chain.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   idOf,

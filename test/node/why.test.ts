@@ -1,10 +1,12 @@
 // `why` names a node's place in the order of a release, with all that is needed to compute it again
 // without this program: hashes over what is printed, up to the roots that the trust names.
 import test from 'brittle'
-import { equal, fromHex, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { PlaceView } from '../../lib/node/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { draw64, drawHash, fromName } from '../../lib/trust/index.ts'
+import { equal, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { MINUTE } from '../../lib/base/units.ts'
+import type { PlaceView } from '../../lib/node/views.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { draw64, drawHash } from '../../lib/trust/draw.ts'
+import { fromName } from '../../lib/trust/names.ts'
 import {
   drawEntry,
   foundNetwork,

@@ -4,7 +4,7 @@ import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
-import { splitCommand } from '../../lib/host/index.ts'
+import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { startScript, stop } from '../demo/proc.ts'
 import { isShown } from '../docs/page.ts'
 

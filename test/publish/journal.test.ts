@@ -1,11 +1,17 @@
 // A signer's journal on a real disk, and the lines people pass on.
 import test from 'brittle'
 import { appendFileSync, readFileSync } from 'node:fs'
-import { realClock, realDice, realDisk } from '../../lib/host/index.ts'
-import { fromLine, placesIn, toLine, type Desk } from '../../lib/publish/index.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDice } from '../../lib/host/dice.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { placesIn, type Desk } from '../../lib/publish/desk.ts'
+import { fromLine, toLine } from '../../lib/publish/papers/line.ts'
 import { highestSigned, journalSignature, placesOf } from '../../lib/publish/papers/journal.ts'
 import { checkThresholds, explainTrust, warningsOf } from '../../lib/publish/drafts/found.ts'
-import { ROLE, type Body, type Control, type Member, type Trust } from '../../lib/records/index.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import { ROLE, type Member } from '../../lib/records/authority/roles.ts'
+import type { Body } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
 import { codeOf } from '../tools/refusal.ts'
 
 const id = (byte: number) => new Uint8Array(32).fill(byte)

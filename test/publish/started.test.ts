@@ -1,6 +1,6 @@
 // What a release starts must lie in its tree, where that can be told.
 import test from 'brittle'
-import type { TreeEntry } from '../../lib/artifact/index.ts'
+import type { TreeEntry } from '../../lib/artifact/manifest.ts'
 import { missingProgram } from '../../lib/publish/started.ts'
 
 const file = (path: string): TreeEntry => {

@@ -2,29 +2,27 @@
 // core: one encoding each, and every other form refused.
 import test from 'brittle'
 import * as fc from 'fast-check'
-import {
-  coreBlockBytesMax,
-  isOtaError,
-  offlineCoresMax,
-  offlinePapersMax,
-  toHex
-} from '../../lib/base/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { coreBlockBytesMax, offlineCoresMax, offlinePapersMax } from '../../lib/base/limits.ts'
+import type { CoreRef } from '../../lib/records/authority/release.ts'
 import {
   comparePapers,
-  coreTableBytes,
   decodeBundleHead,
-  decodeCoreTable,
   decodeFrameHead,
-  decodeMirrorIndex,
   encodeBundleHead,
-  encodeCoreTable,
   encodeFrameHead,
-  encodeMirrorIndex,
   readPaper,
-  type BundleHead,
-  type CoreRef,
+  type BundleHead
+} from '../../lib/records/bundle.ts'
+import {
+  coreTableBytes,
+  decodeCoreTable,
+  decodeMirrorIndex,
+  encodeCoreTable,
+  encodeMirrorIndex,
   type MirrorIndex
-} from '../../lib/records/index.ts'
+} from '../../lib/records/mirror.ts'
 import { foundNetwork, makeRelease, signRelease, wire } from '../tools/people.ts'
 
 const bytes32 = fc.uint8Array({ minLength: 32, maxLength: 32 })

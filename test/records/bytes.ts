@@ -1,4 +1,4 @@
-import { concat, fromHex, toHex, type Bytes } from '../../lib/base/index.ts'
+import { concat, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
 
 /** `bytes` with `remove` of them at `at` replaced. */
 export function splice(bytes: Bytes, at: number, remove: number, insert: Bytes | string): Bytes {

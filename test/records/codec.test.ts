@@ -1,30 +1,26 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { concat, fromHex, isOtaError, toHex, type Bytes } from '../../lib/base/index.ts'
+import { concat, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { decodeWhole, encodeWhole, type Codec } from '../../lib/records/codec/codec.ts'
+import { inOrder, list, opt, times } from '../../lib/records/codec/lists.ts'
+import { Reader } from '../../lib/records/codec/reader.ts'
 import {
   blob,
   bool,
-  decodeWhole,
-  encodeWhole,
   i16,
   i8,
-  inOrder,
-  list,
   name,
   note,
   oneOf,
-  opt,
   ppm,
-  Reader,
   text,
-  times,
   u16,
   u32,
   u8,
-  uint,
-  Writer,
-  type Codec
-} from '../../lib/records/index.ts'
+  uint
+} from '../../lib/records/codec/values.ts'
+import { Writer } from '../../lib/records/codec/writer.ts'
 import { refusalOf } from '../tools/refusal.ts'
 
 const whole = { what: 'value', bytesMax: 100_000 }

@@ -1,10 +1,6 @@
-import { alloc } from '../../lib/base/index.ts'
-import type {
-  CertificateFields,
-  EvidenceBody,
-  EvidenceDraft,
-  InviteFields
-} from '../../lib/records/index.ts'
+import { alloc } from '../../lib/base/bytes.ts'
+import type { CertificateFields, InviteFields } from '../../lib/records/authority/membership.ts'
+import type { EvidenceBody, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
 import { filled, network } from './samples.ts'
 
 const draft = (body: EvidenceBody, place: Partial<EvidenceDraft> = {}): EvidenceDraft => ({

@@ -1,23 +1,21 @@
 import test, { type TestContext } from 'brittle'
-import { concat, fromHex, toHex } from '../../lib/base/index.ts'
+import { concat, fromHex, toHex } from '../../lib/base/bytes.ts'
+import { criticalExt, decodeBody, encodeBody } from '../../lib/records/authority/body.ts'
+import { decodeEntry } from '../../lib/records/authority/entries.ts'
+import {
+  decodeCertificate,
+  decodeInvite,
+  decodeMembership
+} from '../../lib/records/authority/membership.ts'
+import { decodeStatement, encodeCanonical } from '../../lib/records/authority/statement.ts'
+import { decodeEvidence, decodeEvidenceBy } from '../../lib/records/evidence/envelope.ts'
 import {
   cardCanonical,
-  criticalExt,
   decodeAnswer,
-  decodeBody,
   decodeCard,
-  decodeCertificate,
-  decodeEntry,
-  decodeEvidence,
-  decodeEvidenceBy,
-  decodeInvite,
   decodeInviteFile,
-  decodeMembership,
-  decodeRequest,
-  decodeStatement,
-  encodeBody,
-  encodeCanonical
-} from '../../lib/records/index.ts'
+  decodeRequest
+} from '../../lib/records/people.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { plain } from './bytes.ts'
 import { certificate, evidence, invite, tsS } from './evidence-samples.ts'

@@ -1,23 +1,30 @@
 import { readFileSync } from 'node:fs'
-import { concat, toHex, unreachable, type Bytes } from '../../lib/base/index.ts'
+import { unreachable } from '../../lib/base/assert.ts'
+import { concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { encodeBody } from '../../lib/records/authority/body.ts'
+import { encodeEntry } from '../../lib/records/authority/entries.ts'
+import {
+  encodeCertificate,
+  encodeInvite,
+  encodeMembership,
+  decodeInvite
+} from '../../lib/records/authority/membership.ts'
+import {
+  encodeCanonical,
+  encodeStatement,
+  type Entry
+} from '../../lib/records/authority/statement.ts'
+import {
+  encodeEvidence,
+  sealEvidence,
+  shortenEvidence
+} from '../../lib/records/evidence/envelope.ts'
 import {
   encodeAnswer,
-  encodeBody,
-  encodeCanonical,
   encodeCard,
-  encodeCertificate,
-  encodeEntry,
-  encodeEvidence,
-  encodeInvite,
   encodeInviteFile,
-  encodeMembership,
-  encodeRequest,
-  encodeStatement,
-  decodeInvite,
-  sealEvidence,
-  shortenEvidence,
-  type Entry
-} from '../../lib/records/index.ts'
+  encodeRequest
+} from '../../lib/records/people.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { certificate, evidence, invite, tsS } from './evidence-samples.ts'
 import { bodies, filled, network, noNetwork } from './samples.ts'

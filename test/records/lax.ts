@@ -1,5 +1,7 @@
-import { fromText, type Bytes } from '../../lib/base/index.ts'
-import { Writer, type Policy, type Trust } from '../../lib/records/index.ts'
+import { fromText, type Bytes } from '../../lib/base/bytes.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import { Writer } from '../../lib/records/codec/writer.ts'
 import { policy } from './samples.ts'
 
 /** A trust as it would be written by someone who checks nothing, lists in the order given. */

@@ -1,15 +1,13 @@
 import { readFile } from 'node:fs/promises'
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { fromText, isOtaError } from '../../lib/base/index.ts'
-import {
-  decodeCheckResult,
-  decodeOtaJson,
-  isReservedEnv,
-  portVariable,
-  stateFaults,
-  type StateRules
-} from '../../lib/records/index.ts'
+import { fromText } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { isReservedEnv, portVariable } from '../../lib/records/ota-json/argv.ts'
+import { stateFaults } from '../../lib/records/ota-json/change.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
+import { decodeCheckResult } from '../../lib/records/ota-json/result.ts'
+import type { StateRules } from '../../lib/records/ota-json/types.ts'
 
 type Loose = Readonly<Record<string, unknown>>
 

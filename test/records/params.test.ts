@@ -1,16 +1,17 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { fromText, isOtaError, toText } from '../../lib/base/index.ts'
+import { fromText, toText } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 import {
   changedParams,
-  decodeOtaJson,
   decodeParams,
   encodeParams,
   keepParams,
   restartFor,
-  sameProgram,
-  type OtaJson
-} from '../../lib/records/index.ts'
+  sameProgram
+} from '../../lib/records/ota-json/params.ts'
+import type { OtaJson } from '../../lib/records/ota-json/types.ts'
 
 const schema = {
   on: { type: 'boolean', default: true, restart: 'nothing' },

@@ -1,6 +1,7 @@
 import test from 'brittle'
-import { fromHex, fromText, isOtaError } from '../../lib/base/index.ts'
-import { decodeRecipe, isWithin, recipeFile, toolchainText } from '../../lib/records/index.ts'
+import { fromHex, fromText } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { decodeRecipe, isWithin, recipeFile, toolchainText } from '../../lib/records/recipe.ts'
 
 const hash = 'ab'.repeat(32)
 const least = {

@@ -1,10 +1,7 @@
-import { alloc, concat, fromHex, type Bytes, type Code } from '../../lib/base/index.ts'
-import {
-  encodeCertificate,
-  encodeEvidence,
-  encodeInvite,
-  sealEvidence
-} from '../../lib/records/index.ts'
+import { alloc, concat, fromHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { encodeCertificate, encodeInvite } from '../../lib/records/authority/membership.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
 import { place, splice } from './bytes.ts'
 import { certificate, evidence, invite, tsS } from './evidence-samples.ts'
 import { filled, network } from './samples.ts'

@@ -1,16 +1,11 @@
-import { alloc, concat, fromHex, fromText, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Code } from '../../lib/base/index.ts'
-import {
-  encodeBody,
-  encodeCanonical,
-  encodePolicy,
-  STATEMENT,
-  type Control,
-  type Era,
-  type KnownBody,
-  type Policy,
-  type Trust
-} from '../../lib/records/index.ts'
+import { alloc, concat, fromHex, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
+import { encodePolicy, type Policy } from '../../lib/records/authority/policy.ts'
+import { encodeCanonical, STATEMENT } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
 import { place, splice } from './bytes.ts'
 import { laterCheckpoint, laxTrust, lessUndo, otherDays } from './lax.ts'
 import { refusedEvidence, refusedMembership } from './refusals-evidence.ts'

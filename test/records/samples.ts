@@ -1,17 +1,15 @@
-import { alloc, fromText, HOUR, type Bytes } from '../../lib/base/index.ts'
-import type {
-  Artifact,
-  Control,
-  Era,
-  Ext,
-  Head,
-  KnownBody,
-  Member,
-  Policy,
-  Release,
-  Revoke,
-  Trust
-} from '../../lib/records/index.ts'
+import { alloc, fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import type { KnownBody } from '../../lib/records/authority/body.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
+import type { Head } from '../../lib/records/authority/head.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Artifact, Release } from '../../lib/records/authority/release.ts'
+import type { Revoke } from '../../lib/records/authority/revoke.ts'
+import type { Member } from '../../lib/records/authority/roles.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import type { Ext } from '../../lib/records/codec/lists.ts'
 
 /** One value of every authority statement; the golden bytes are those of these values. */
 export const filled = (byte: number, size = 32): Bytes => alloc(size).fill(byte)

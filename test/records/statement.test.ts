@@ -1,24 +1,27 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { concat, equal, fromHex, toHex } from '../../lib/base/index.ts'
+import { concat, equal, fromHex, toHex } from '../../lib/base/bytes.ts'
 import {
   criticalExt,
   decodeBody,
-  decodeEntry,
-  decodeStatement,
   encodeBody,
+  type KnownBody
+} from '../../lib/records/authority/body.ts'
+import {
+  decodeEntry,
   encodeEntry,
-  encodeRelease,
-  encodeStatement,
-  encodeTrust,
   entryBytes,
   normaliseEntries,
-  parseEntry,
-  type Entry,
-  type Ext,
-  type KnownBody,
-  type Release
-} from '../../lib/records/index.ts'
+  parseEntry
+} from '../../lib/records/authority/entries.ts'
+import { encodeRelease, type Release } from '../../lib/records/authority/release.ts'
+import {
+  decodeStatement,
+  encodeStatement,
+  type Entry
+} from '../../lib/records/authority/statement.ts'
+import { encodeTrust } from '../../lib/records/authority/trust.ts'
+import type { Ext } from '../../lib/records/codec/lists.ts'
 import { plain } from './bytes.ts'
 import {
   bodies,

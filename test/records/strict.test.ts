@@ -1,28 +1,31 @@
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { concat, equal, fromHex, isOtaError, type Bytes } from '../../lib/base/index.ts'
+import { concat, equal, fromHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { decodeBody, encodeBody } from '../../lib/records/authority/body.ts'
+import {
+  decodeInvite,
+  decodeMembership,
+  encodeInvite
+} from '../../lib/records/authority/membership.ts'
+import { decodePolicy } from '../../lib/records/authority/policy.ts'
+import { decodeStatement, encodeStatement } from '../../lib/records/authority/statement.ts'
+import {
+  decodeEvidence,
+  encodeEvidence,
+  sealEvidence
+} from '../../lib/records/evidence/envelope.ts'
 import {
   cardCanonical,
   decodeAnswer,
-  decodeBody,
   decodeCard,
-  decodeEvidence,
-  decodeInvite,
   decodeInviteFile,
-  decodeMembership,
-  decodePolicy,
   decodeRequest,
-  decodeStatement,
   encodeAnswer,
-  encodeBody,
   encodeCard,
-  encodeEvidence,
-  encodeInvite,
   encodeInviteFile,
-  encodeRequest,
-  encodeStatement,
-  sealEvidence
-} from '../../lib/records/index.ts'
+  encodeRequest
+} from '../../lib/records/people.ts'
 import { goldens, type GoldenFile } from './goldens.ts'
 import type { Refusal } from './refusals.ts'
 import { network } from './samples.ts'

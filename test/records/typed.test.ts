@@ -1,8 +1,10 @@
 // Files that people write by hand, as their editors save them and as their fingers slip.
 import test from 'brittle'
 import * as fc from 'fast-check'
-import { fromText, isOtaError, typedText, type Bytes } from '../../lib/base/index.ts'
-import { decodeOtaJson } from '../../lib/records/index.ts'
+import { fromText, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { typedText } from '../../lib/base/typed.ts'
+import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 
 function utf16(text: string, order: 'little' | 'big'): Bytes {
   const bytes = new Uint8Array(text.length * 2)

@@ -1,7 +1,8 @@
 // How long a node was away, as its own memory tells it, whatever its clock did.
 import test from 'brittle'
-import { DAY, HOUR } from '../../lib/base/index.ts'
-import type { DecideInput, RolloutMemory } from '../../lib/rollout/index.ts'
+import { DAY, HOUR } from '../../lib/base/units.ts'
+import type { DecideInput } from '../../lib/rollout/decide/input.ts'
+import type { RolloutMemory } from '../../lib/rollout/decide/memory.ts'
 import { absentFor, quietIn, reportsFromMs } from '../../lib/rollout/say/absence.ts'
 import { World } from './world.ts'
 

@@ -1,7 +1,9 @@
 // Attestations and first installs: what builders say, and what a node with nothing installed takes.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile, type Decision } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Decision } from '../../lib/rollout/decide/decision.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { attest } from '../tools/acts.ts'
 import { idOf, makeArtifact } from '../tools/people.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'

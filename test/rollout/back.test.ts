@@ -1,7 +1,8 @@
 // Who was away for long is no reporter at first; nights and weekends are no absence.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { patient } from '../sim/fleets.ts'
 import { minutes } from './minutes.ts'
 import { World, type WorldNode } from './world.ts'

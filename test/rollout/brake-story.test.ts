@@ -2,9 +2,10 @@
 // else is awake. On Saturday night the brake lapses. What then happens depends on what the fleet
 // has seen by itself, and never on who was asleep.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode } from './world.ts'
 
 /** Three stages with bakes of half an hour. */

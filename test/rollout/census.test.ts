@@ -1,10 +1,11 @@
 // When a node says what it runs, and what it says of itself.
 import test from 'brittle'
-import { HOUR, MINUTE, toHex } from '../../lib/base/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { takeCensus } from '../../lib/rollout/say/census.ts'
 import { Alarm } from '../../lib/rollout/stages/scene.ts'
-import type { DecideInput } from '../../lib/rollout/index.ts'
+import type { DecideInput } from '../../lib/rollout/decide/input.ts'
 import { World } from './world.ts'
 
 const look = (input: DecideInput) =>

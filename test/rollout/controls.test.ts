@@ -1,7 +1,8 @@
 // What a quorum may and may not do to a rollout, in the plan by rank and by stages.
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode } from './world.ts'
 
 const small = readPolicyFile({ plan: 'small' }, { nodes: 4 }).policy

@@ -1,8 +1,10 @@
 // How many nodes a draw sent into a stage: counted where a census names everybody.
 import test from 'brittle'
-import { MINUTE, toHex } from '../../lib/base/index.ts'
-import { armOf, placeOf } from '../../lib/crowd/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { MINUTE } from '../../lib/base/units.ts'
+import { armOf } from '../../lib/crowd/bands.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { drawnInto } from '../../lib/rollout/stages/drawn.ts'
 import { patient } from '../sim/fleets.ts'
 import { World } from './world.ts'

@@ -1,9 +1,12 @@
 // Beside the quorum a release may name one key outside of the trust that must endorse it.
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
-import { signEvidence, toName, type Believed } from '../../lib/trust/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import { person } from '../tools/people.ts'
 import { World } from './world.ts'
 

@@ -1,7 +1,7 @@
 // How much of a fleet supports an era, as anybody computes it from the censuses of the nodes.
 import test from 'brittle'
-import { PPM } from '../../lib/base/index.ts'
-import { readinessOf, shareOf, type Voice } from '../../lib/rollout/index.ts'
+import { PPM } from '../../lib/base/units.ts'
+import { readinessOf, shareOf, type Voice } from '../../lib/rollout/eras/share.ts'
 
 /** `count` nodes, of which the first `own` support the era of bit 3. */
 function fleet(count: number, own: number, weight = 1): readonly Voice[] {

@@ -1,9 +1,12 @@
 // Every field that a plan file takes does something on the nodes; what would do nothing is refused
 // with where to say it instead.
 import test from 'brittle'
-import { DAY, equal, HOUR, isOtaError, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import { wireVersions } from '../../lib/records/index.ts'
-import { checkPolicy, readPolicyFile } from '../../lib/rollout/index.ts'
+import { equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import { wireVersions } from '../../lib/records/frames/standing.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { checkPolicy } from '../../lib/rollout/plan/policy.ts'
 import { readSelector } from '../../lib/rollout/plan/selector.ts'
 import { testNowMs } from '../tools/people.ts'
 import { World, type WorldNode } from './world.ts'

@@ -1,8 +1,9 @@
 // What runs and fails by itself, with no other version beside it, is told in either arm: a crash
 // loop at once, bad health at the next age.
 import test from 'brittle'
-import { HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode } from './world.ts'
 
 const file = {

@@ -5,12 +5,12 @@ import {
   liarBudget,
   relative,
   relativeLgs,
-  share
+  share,
+  type Block
 } from '../../lib/rollout/gate/evidence.ts'
 import { combine } from '../../lib/rollout/gate/combine.ts'
-import { exp2q, lgOne, log2q, meanq, mixq, ratio, thresholdq } from '../../lib/crowd/index.ts'
+import { exp2q, lgOne, log2q, meanq, mixq, ratio, thresholdq } from '../../lib/crowd/kernel.ts'
 import { safeLg } from '../../lib/rollout/gate/safe.ts'
-import type { Block } from '../../lib/rollout/gate/evidence.ts'
 
 const margin = share(1_200, 1_000)
 const two = share(2_000, 1_000_000)

@@ -1,5 +1,5 @@
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
 /** Three stages with bakes of minutes, which a week may be spent to fill. */
 export function minutes(nodes: number): Policy {

@@ -1,9 +1,10 @@
 // Plan small lets one node go first: also where all are late with the bytes, and where they knew
 // little of each other when the release came.
 import test from 'brittle'
-import { MINUTE, SECOND, type Bytes } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import type { Bytes } from '../../lib/base/bytes.ts'
+import { MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World } from './world.ts'
 
 /** Minutes shortened to seconds. */

@@ -1,9 +1,11 @@
 // What an operator wants, seen in a fleet: who takes a release by hand is counted nowhere, who
 // asked for a window has it, and who was away goes by way of the barrier.
 import test from 'brittle'
-import { DAY, equal, HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Policy, Window } from '../../lib/records/index.ts'
-import { readPolicyFile, wishAgainst, type Wishes } from '../../lib/rollout/index.ts'
+import { equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Policy, Window } from '../../lib/records/authority/policy.ts'
+import { wishAgainst, type Wishes } from '../../lib/rollout/decide/operator.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode } from './world.ts'
 
 function plan(nodes: number, more: object = {}): Policy {

@@ -1,9 +1,11 @@
 // What lies over a rollout: brakes, pauses, beacons that are not heard. Measuring goes on, stages
 // stand still; afterwards a stage bakes from zero, or goes on where its clock stood.
 import test from 'brittle'
-import { DAY, HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile, type Decision } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Decision } from '../../lib/rollout/decide/decision.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { idOf } from '../tools/people.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 

@@ -1,8 +1,8 @@
 import test from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
-import { checkPolicy, compilePlan, readPolicyFile, s18 } from '../../lib/rollout/index.ts'
-import { leastMs, smallWidth, widthSteps } from '../../lib/rollout/plan/policy.ts'
-import { reach } from '../../lib/rollout/plan/presets.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { checkPolicy, leastMs, smallWidth, widthSteps } from '../../lib/rollout/plan/policy.ts'
+import { compilePlan, s18, reach } from '../../lib/rollout/plan/presets.ts'
 
 /** What a thunk is refused with: its code and the path it names. */
 function refusal(fn: () => unknown): string {

@@ -1,6 +1,7 @@
 // One tree lies ready at a time: which one, where a node is behind and the next rollout has begun.
 import test from 'brittle'
-import { HOUR, MINUTE, toHex } from '../../lib/base/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { patient } from '../sim/fleets.ts'
 import { minutes } from './minutes.ts'
 import { World } from './world.ts'

@@ -1,8 +1,11 @@
 // A plan may ask its controls to restart what they run, so that what a restart alone adds is in
 // both arms. They enrol first, restart then, and are as old as that restart.
 import test from 'brittle'
-import { HOUR, isOtaError, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { readPolicyFile, type Restarted } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Restarted } from '../../lib/rollout/decide/input.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode } from './world.ts'
 
 const file = {

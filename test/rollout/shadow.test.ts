@@ -1,8 +1,9 @@
 // Shadow first: before any node cuts over, the first able ones try a release beside what they run.
 import test from 'brittle'
-import { HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 
 type Found = 'ok' | 'fail' | 'unable'

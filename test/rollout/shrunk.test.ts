@@ -1,6 +1,6 @@
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World } from './world.ts'
 
 const nodes = 120

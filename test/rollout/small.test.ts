@@ -1,7 +1,8 @@
 import test from 'brittle'
-import { HOUR, MINUTE, SECOND, toHex } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldOptions } from './world.ts'
 
 /** Plan small with checkpoints of seconds, as a demonstration signs it. */

@@ -1,14 +1,13 @@
 import test from 'brittle'
-import { HOUR, MINUTE, toHex, type Bytes } from '../../lib/base/index.ts'
-import { armOf, placeOf } from '../../lib/crowd/index.ts'
-import {
-  encodeEvidence,
-  sealEvidence,
-  type Artifact,
-  type EvidenceDraft,
-  type Policy
-} from '../../lib/records/index.ts'
-import { readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { armOf } from '../../lib/crowd/bands.ts'
+import { placeOf } from '../../lib/crowd/draws.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Artifact } from '../../lib/records/authority/release.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { makeRelease } from '../tools/people.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 

@@ -1,8 +1,10 @@
 // Who carries more goes later; a fleet without leaves, or with few, still widens and completes.
 import test from 'brittle'
-import { DAY, MINUTE, toHex } from '../../lib/base/index.ts'
-import { armsOf, bandsOf, noTiers } from '../../lib/crowd/index.ts'
-import { compilePlan, readPolicyFile } from '../../lib/rollout/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY, MINUTE } from '../../lib/base/units.ts'
+import { armsOf, bandsOf, noTiers } from '../../lib/crowd/bands.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { World } from './world.ts'
 
 function plan(more: object = {}) {

@@ -1,10 +1,14 @@
 // Votes of operators: what they let start, what they stop, and who counts for how much.
 import test from 'brittle'
 import { assert, nat, property, shuffledSubarray } from 'fast-check'
-import { alloc, DAY, HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type PoolSeat } from '../../lib/crowd/index.ts'
-import { encodeEvidence, sealEvidence, type Evidence, type Vote } from '../../lib/records/index.ts'
-import { readPolicyFile, resultOf } from '../../lib/rollout/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { Evidence, Vote } from '../../lib/records/evidence/evidence.ts'
+import { resultOf } from '../../lib/rollout/assent/votes.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 
 const votes = { need: 50, against: '20.1%', turnout: 60, within: '4h', of: 5 }

@@ -1,10 +1,10 @@
 // Maintenance windows: wall time of any zone, across midnight and changes of the clock.
 import test from 'brittle'
 import { assert, constantFrom, integer, property, record } from 'fast-check'
-import { DAY, HOUR, MINUTE } from '../../lib/base/index.ts'
+import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { zoneOffset } from '../../lib/cli/node/config/zone.ts'
-import type { Window } from '../../lib/records/index.ts'
-import { windowsAt } from '../../lib/rollout/index.ts'
+import type { Window } from '../../lib/records/authority/policy.ts'
+import { windowsAt } from '../../lib/rollout/decide/windows.ts'
 
 const [sunday, everyDay] = [0b100_0000, 0b111_1111]
 const berlin = (days: number, start: string, lengthMs: number): Window => {

@@ -1,28 +1,27 @@
-import { alloc, DAY, equal, HOUR, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type PoolSeat } from '../../lib/crowd/index.ts'
-import {
-  encodeEvidence,
-  sealEvidence,
-  type Beacon,
-  type Control,
-  type Evidence,
-  type EvidenceDraft,
-  type Policy,
-  type Release
-} from '../../lib/records/index.ts'
-import {
-  absentFor,
-  decide,
-  emptyMemory,
-  type Decision,
-  type DecideInput,
-  type Health,
-  type Restarted,
-  type RolloutMemory,
-  type SelfFacts,
-  type Treatment
-} from '../../lib/rollout/index.ts'
-import { admit, believeNothing, hash, type Believed } from '../../lib/trust/index.ts'
+import { alloc, equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY, HOUR } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { PoolSeat } from '../../lib/crowd/sets/seats.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import type { Beacon, Evidence, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
+import { decide } from '../../lib/rollout/decide/decide.ts'
+import type { Decision } from '../../lib/rollout/decide/decision.ts'
+import type {
+  DecideInput,
+  Health,
+  Restarted,
+  SelfFacts,
+  Treatment
+} from '../../lib/rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../lib/rollout/decide/memory.ts'
+import { absentFor } from '../../lib/rollout/say/absence.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import { beacon, brake } from '../tools/acts.ts'
 import {
   foundNetwork,

@@ -1,4 +1,5 @@
-import { alloc, concat, MINUTE, SECOND } from '../../lib/base/index.ts'
+import { alloc, concat } from '../../lib/base/bytes.ts'
+import { MINUTE, SECOND } from '../../lib/base/units.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
 import { growGraph, type Graph } from '../bench/scale/graph.ts'
 import { playReal } from '../bench/scale/real.ts'

@@ -1,5 +1,6 @@
 import test from 'brittle'
-import { encodePush, FRAME } from '../../lib/records/index.ts'
+import { encodePush } from '../../lib/records/frames/evidence.ts'
+import { FRAME } from '../../lib/records/frames/index.ts'
 import { actNetwork, actNode, brakeBy, liveBrakes } from '../net/acts.ts'
 import { dialAsRogue, greeted, rejects } from '../net/rogue.ts'
 import { until } from '../net/world.ts'

@@ -1,16 +1,18 @@
-import { alloc, frameStatementsMax, HOUR, SECOND, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type EvidencePool } from '../../lib/crowd/index.ts'
+import { alloc, type Bytes } from '../../lib/base/bytes.ts'
+import { frameStatementsMax } from '../../lib/base/limits.ts'
+import { HOUR, SECOND } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { EvidencePool } from '../../lib/crowd/ports.ts'
 import { Spread } from '../../lib/gossip/spread.ts'
-import {
-  decodePush,
-  encodeEvidence,
-  encodePush,
-  sealEvidence,
-  type Policy
-} from '../../lib/records/index.ts'
-import { compilePlan } from '../../lib/rollout/index.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { encodeEvidence, sealEvidence } from '../../lib/records/evidence/envelope.ts'
+import { decodePush, encodePush } from '../../lib/records/frames/evidence.ts'
+import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
-import { admit, believeNothing, hash, type Believed } from '../../lib/trust/index.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,

@@ -1,7 +1,7 @@
 // A fleet that was switched off for a month, and finds a release when it is back.
 import test from 'brittle'
-import { HOUR, PPM } from '../../lib/base/index.ts'
-import { simEpochMs } from '../../lib/sim/index.ts'
+import { HOUR, PPM } from '../../lib/base/units.ts'
+import { simEpochMs } from '../../lib/sim/network.ts'
 import { patient, replay, seedFor, worldOf } from './fleets.ts'
 
 test('S45 a whole fleet back from a month away reports after two censuses', patient, (t) => {

@@ -1,7 +1,9 @@
 import process from 'node:process'
-import type { Policy } from '../../lib/records/index.ts'
-import { compilePlan, presetFor } from '../../lib/rollout/index.ts'
-import { World, type Effect, type WorldOptions } from '../../lib/sim/index.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { compilePlan, presetFor } from '../../lib/rollout/plan/presets.ts'
+import type { Effect } from '../../lib/sim/fate.ts'
+import type { WorldOptions } from '../../lib/sim/options.ts'
+import { World } from '../../lib/sim/world.ts'
 
 /** Seed of a test: its own, or the one a failure printed: `OTA_SEED=7 npm test`. */
 export function seedFor(own: number): number {

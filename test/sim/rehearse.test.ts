@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import { runProgram } from '../../lib/cli/frame/index.ts'
+import { runProgram } from '../../lib/cli/frame/program.ts'
 import { publishProgram } from '../../lib/cli/publish/table.ts'
 
 async function rehearse(...argv: readonly string[]) {

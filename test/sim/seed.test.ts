@@ -1,8 +1,10 @@
 // The same seed is the same story, to the last statement; no node is left out of it to save time.
 import test from 'brittle'
-import { alloc, toHex } from '../../lib/base/index.ts'
-import type { Policy } from '../../lib/records/index.ts'
-import { chance, SimClock, SimDice, summarise } from '../../lib/sim/index.ts'
+import { alloc, toHex } from '../../lib/base/bytes.ts'
+import type { Policy } from '../../lib/records/authority/policy.ts'
+import { SimClock } from '../../lib/sim/clock.ts'
+import { chance, SimDice } from '../../lib/sim/dice.ts'
+import { summarise } from '../../lib/sim/summary.ts'
 import { crash, patient, quickStandard, replay, seedFor, worldOf } from './fleets.ts'
 
 function tell(seed: number) {

@@ -1,7 +1,7 @@
 // A member of a small fleet that lives and never says how it fares must not keep the next release
 // waiting for ever.
 import test from 'brittle'
-import { DAY } from '../../lib/base/index.ts'
+import { DAY } from '../../lib/base/units.ts'
 import { patient, replay, seedFor, worldOf } from './fleets.ts'
 
 test('a small fleet completes a day after the last word of a silent member', patient, (t) => {

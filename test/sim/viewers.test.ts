@@ -1,10 +1,12 @@
 // A crowd of viewers hears one rollout, each in an order of its own, some of it twice, some of it
 // much later: in the end all of them hold the same integers, and so the same verdict.
 import test from 'brittle'
-import { toHex } from '../../lib/base/index.ts'
-import { Pool, type Fold } from '../../lib/crowd/index.ts'
-import type { Evidence } from '../../lib/records/index.ts'
-import { simEpochMs, SimDice } from '../../lib/sim/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Fold } from '../../lib/crowd/sets/fold.ts'
+import type { Evidence } from '../../lib/records/evidence/evidence.ts'
+import { SimDice } from '../../lib/sim/dice.ts'
+import { simEpochMs } from '../../lib/sim/network.ts'
 import { crash, patient, replay, seedFor, worldOf } from './fleets.ts'
 
 const viewers = 20

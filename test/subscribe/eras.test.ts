@@ -1,7 +1,8 @@
 // Eras and votes reach a program that embeds the library: an era by a counter of its own begins at
 // the very call that tells it.
 import test from 'brittle'
-import { makeEra, signEra, testPolicy } from '../tools/people.ts'
+import { makeEra, signEra } from '../tools/people.ts'
+import { testPolicy } from '../tools/policy.ts'
 import { codeOf, follow, next, patient } from './follower.ts'
 import { atOnce, World } from './world.ts'
 

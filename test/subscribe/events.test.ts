@@ -1,6 +1,6 @@
 import test from 'brittle'
 import { Events } from '../../lib/subscribe/events.ts'
-import type { ReleaseInfo, SubscriptionEvent } from '../../lib/subscribe/index.ts'
+import type { ReleaseInfo, SubscriptionEvent } from '../../lib/subscribe/subscription.ts'
 
 function release(seq: number): ReleaseInfo {
   const words = { id: `r${seq}`, channel: 'stable', label: `1.${seq}`, notes: '' }

@@ -1,5 +1,5 @@
 import type { TestContext } from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 import {
   subscribe,
   type SubscribeOptions,

@@ -1,10 +1,10 @@
 // A program speaks with the node that runs it: a real conductor behind a real control socket.
 import test from 'brittle'
-import { HOUR } from '../../lib/base/index.ts'
+import { HOUR } from '../../lib/base/units.ts'
 import { connect, type NodeEvent, type NodeStatus, type NodeWhy } from '../../lib/index.ts'
-import type { StatusView, WhyView } from '../../lib/node/index.ts'
+import type { StatusView, WhyView } from '../../lib/node/views.ts'
 import { idOfStatement } from '../tools/people.ts'
-import { toName } from '../../lib/trust/index.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { second, served } from '../cli/served.ts'
 import { codeOf, patient } from './follower.ts'
 

@@ -1,10 +1,11 @@
 // A program that embeds the library and has an invite takes its turn like a node, and the fleet
 // hears how it fares.
 import test from 'brittle'
-import { fromName } from '../../lib/trust/index.ts'
+import { fromName } from '../../lib/trust/names.ts'
 import { afterFailed, afterRunning } from '../../lib/subscribe/trial.ts'
 import type { Remembered } from '../../lib/subscribe/memory.ts'
-import { emptyMemory, noEras } from '../../lib/rollout/index.ts'
+import { emptyMemory } from '../../lib/rollout/decide/memory.ts'
+import { noEras } from '../../lib/rollout/eras/step.ts'
 import { codeOf, follow, next, patient } from './follower.ts'
 import { atOnce, World } from './world.ts'
 

@@ -1,12 +1,15 @@
 // What a few named keys say reaches the program that follows: each change once, and no permission.
 import test from 'brittle'
-import { HOUR, MINUTE } from '../../lib/base/index.ts'
-import { Pool } from '../../lib/crowd/index.ts'
-import type { EvidenceBody, EvidenceDraft } from '../../lib/records/index.ts'
+import { HOUR, MINUTE } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { EvidenceBody, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
 import { Events } from '../../lib/subscribe/events.ts'
-import type { SubscriptionEvent } from '../../lib/subscribe/index.ts'
+import type { SubscriptionEvent } from '../../lib/subscribe/subscription.ts'
 import { freshnessOf, Outlook } from '../../lib/subscribe/outlook.ts'
-import { admittedReleases, signEvidence, toName, type Believed } from '../../lib/trust/index.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { admittedReleases } from '../../lib/trust/belief/order.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
 import { nodeOf } from '../tools/authority.ts'
 import {
   foundNetwork,

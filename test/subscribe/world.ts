@@ -1,20 +1,23 @@
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
-import { Authority } from '../../lib/authority/index.ts'
-import { concat, DAY, toHex, type Bytes } from '../../lib/base/index.ts'
-import { Pool, type Reporter } from '../../lib/crowd/index.ts'
-import { Store } from '../../lib/feed/index.ts'
-import { Wire, type WireOptions } from '../../lib/gossip/index.ts'
-import { realClock, realDice, realDisk } from '../../lib/host/index.ts'
-import {
-  decodeInvite,
-  encodeInvite,
-  encodeInviteFile,
-  type Artifact,
-  type Release,
-  type Statement
-} from '../../lib/records/index.ts'
-import { formatJoin, keyPairFromSeed, sign, toName } from '../../lib/trust/index.ts'
+import { Authority } from '../../lib/authority/authority.ts'
+import { concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import type { Reporter } from '../../lib/crowd/sets/reporter.ts'
+import { Store } from '../../lib/feed/store.ts'
+import type { WireOptions } from '../../lib/gossip/options.ts'
+import { Wire } from '../../lib/gossip/wire.ts'
+import { realClock } from '../../lib/host/clock.ts'
+import { realDice } from '../../lib/host/dice.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { decodeInvite, encodeInvite } from '../../lib/records/authority/membership.ts'
+import type { Artifact, Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import { encodeInviteFile } from '../../lib/records/people.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
+import { keyPairFromSeed, sign } from '../../lib/trust/keys.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { packFolder, writeTree, type Spec } from '../artifact/trees.ts'
 import {
   foundNetwork,
@@ -27,10 +30,10 @@ import {
   person,
   signControl,
   signRelease,
-  testPolicy,
   wire as bytesOf,
   type TestNetwork
 } from '../tools/people.ts'
+import { testPolicy } from '../tools/policy.ts'
 
 const clock = realClock()
 const silent = (): void => {}

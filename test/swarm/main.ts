@@ -1,4 +1,4 @@
-import { peersInMax, peersOutMax } from '../../lib/base/index.ts'
+import { peersInMax, peersOutMax } from '../../lib/base/limits.ts'
 import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
 import { readFlags } from '../tools/flags.ts'
 

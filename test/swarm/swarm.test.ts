@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { peersInMax, peersOutMax } from '../../lib/base/index.ts'
+import { peersInMax, peersOutMax } from '../../lib/base/limits.ts'
 import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
 
 const nodes = 32

@@ -1,13 +1,12 @@
-import { alloc, HOUR, type Bytes } from '../../lib/base/index.ts'
-import type { Beacon, Brake, Evidence, EvidenceDraft } from '../../lib/records/index.ts'
-import {
-  admit,
-  authorityDigest,
-  believeNothing,
-  signEvidence,
-  type Believed
-} from '../../lib/trust/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
+import { alloc, type Bytes } from '../../lib/base/bytes.ts'
+import { HOUR } from '../../lib/base/units.ts'
+import type { Beacon, Brake, Evidence, EvidenceDraft } from '../../lib/records/evidence/evidence.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { signEvidence } from '../../lib/trust/sign.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
 import { idOf, person, testNowMs, type TestNetwork } from './people.ts'
 
 /** What one key of the trust says alone, for tests: brakes, attestations, beacons of person `n`. */

@@ -1,7 +1,9 @@
-import { Authority } from '../../lib/authority/index.ts'
-import type { Facts } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import { formatJoin, type Checkpoint, type Verdict } from '../../lib/trust/index.ts'
+import { Authority } from '../../lib/authority/authority.ts'
+import type { Facts } from '../../lib/base/errors.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Checkpoint } from '../../lib/trust/belief/chain.ts'
+import type { Verdict } from '../../lib/trust/intake/admit.ts'
+import { formatJoin } from '../../lib/trust/join.ts'
 import { MemoryDisk } from './memory-disk.ts'
 import { testNowMs, wire, type TestNetwork } from './people.ts'
 

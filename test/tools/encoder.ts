@@ -1,10 +1,11 @@
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
-import { packBytes, packTree } from '../../lib/artifact/index.ts'
-import { fromText, toHex, type Bytes } from '../../lib/base/index.ts'
-import { realDisk } from '../../lib/host/index.ts'
-import { Hasher } from '../../lib/trust/index.ts'
+import { packBytes } from '../../lib/artifact/encoder.ts'
+import { packTree } from '../../lib/artifact/pack.ts'
+import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { Hasher } from '../../lib/trust/hash.ts'
 
 /** What encoder 1 makes of the corpus: who gets the same can make any tree core whole. */
 export interface Encoded {

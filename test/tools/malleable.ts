@@ -1,6 +1,7 @@
 import { createHash } from 'node:crypto'
-import { alloc, copy, type Bytes } from '../../lib/base/index.ts'
-import { decodeEntry, encodeEntry, type Entry, type Statement } from '../../lib/records/index.ts'
+import { alloc, copy, type Bytes } from '../../lib/base/bytes.ts'
+import { decodeEntry, encodeEntry } from '../../lib/records/authority/entries.ts'
+import type { Entry, Statement } from '../../lib/records/authority/statement.ts'
 import { nodePair, person } from './people.ts'
 
 /** L, the order of the main subgroup. */

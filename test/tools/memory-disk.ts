@@ -1,4 +1,6 @@
-import { copy, OtaError, type Bytes, type Disk, type Stat } from '../../lib/base/index.ts'
+import { copy, type Bytes } from '../../lib/base/bytes.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import type { Disk, Stat } from '../../lib/base/ports.ts'
 
 interface Node {
   readonly type: 'file' | 'folder' | 'link'

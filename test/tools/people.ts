@@ -1,41 +1,32 @@
-import { DAY, equal, type Bytes } from '../../lib/base/index.ts'
+import { equal, type Bytes } from '../../lib/base/bytes.ts'
+import { DAY } from '../../lib/base/units.ts'
+import { encodeBody, type KnownBody } from '../../lib/records/authority/body.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Era } from '../../lib/records/authority/era.ts'
 import {
-  encodeBody,
-  encodeCanonical,
   encodeCertificate,
   encodeInvite,
   encodeMembership,
-  encodeStatement,
-  ROLE,
-  type Artifact,
   type CertificateFields,
-  type Control,
-  type Entry,
-  type Era,
   type InviteFields,
-  type KnownBody,
-  type Member,
-  type Membership,
-  type Release,
-  type Revoke,
-  type Role,
-  type RoleName,
-  type Statement,
-  type Trust
-} from '../../lib/records/index.ts'
-import { testPolicy } from './policy.ts'
+  type Membership
+} from '../../lib/records/authority/membership.ts'
+import type { Artifact, Release } from '../../lib/records/authority/release.ts'
+import type { Revoke } from '../../lib/records/authority/revoke.ts'
+import { ROLE, type Member, type Role, type RoleName } from '../../lib/records/authority/roles.ts'
 import {
-  buildAnchor,
-  hash,
-  keyPairFromSeed,
-  networkOfFirst,
-  proofAt,
-  sign,
-  signStatement,
-  statementId,
-  type Anchor,
-  type KeyPair
-} from '../../lib/trust/index.ts'
+  encodeCanonical,
+  encodeStatement,
+  type Entry,
+  type Statement
+} from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import { testPolicy } from './policy.ts'
+import { buildAnchor, proofAt, type Anchor } from '../../lib/trust/draw.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { networkOfFirst, statementId } from '../../lib/trust/ids.ts'
+import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
+import { signStatement } from '../../lib/trust/sign.ts'
 
 /**
  * People, trusts and statements for tests, made from numbers: the same number is the same person

@@ -1,4 +1,5 @@
-import { isOtaError, type Code } from '../../lib/base/index.ts'
+import type { Code } from '../../lib/base/codes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
 
 /** The code with which something is refused, or null where it is not; other failures are thrown. */
 export function refusalOf(run: () => unknown): Code | null {

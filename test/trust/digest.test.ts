@@ -1,13 +1,11 @@
 import test from 'brittle'
-import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import {
-  admit,
-  authorityDigest,
-  believeNothing,
-  hash,
-  type Believed
-} from '../../lib/trust/index.ts'
+import { alloc, concat, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import {
   foundNetwork,
   idOfStatement,

@@ -1,16 +1,13 @@
 import test from 'brittle'
-import { equal, isOtaError } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import {
-  admit,
-  believeNothing,
-  drawHash,
-  drawProof,
-  releaseOf,
-  releaseSeed,
-  seedOf,
-  type Believed
-} from '../../lib/trust/index.ts'
+import { equal } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { releaseSeed } from '../../lib/trust/belief/drawers.ts'
+import { believeNothing, releaseOf } from '../../lib/trust/belief/settle.ts'
+import { drawHash, seedOf } from '../../lib/trust/draw.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { drawProof } from '../../lib/trust/views/draw-proof.ts'
 import {
   drawEntry,
   foundNetwork,

@@ -1,15 +1,15 @@
 import test from 'brittle'
-import { alloc, toHex, type Bytes } from '../../lib/base/index.ts'
+import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
   buildAnchor,
   checkProof,
   draw64,
   drawHash,
   drawValues,
-  hash,
   proofAt,
   seedOf
-} from '../../lib/trust/index.ts'
+} from '../../lib/trust/draw.ts'
+import { hash } from '../../lib/trust/hash.ts'
 
 // Two drawers with secrets and keys of one repeated byte, the published vectors of docs/gate.md.
 const secret1 = alloc(32).fill(3)

@@ -1,27 +1,22 @@
 import test from 'brittle'
+import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
   authoritySetMax,
   channelsMax,
   lastingMax,
   releasesKeptMax,
-  rivalsMax,
-  toHex,
-  type Bytes
-} from '../../lib/base/index.ts'
-import type { Control, Release, Statement } from '../../lib/records/index.ts'
-import {
-  admit,
-  Admission,
-  admittedReleases,
-  authorityDigest,
-  believeNothing,
-  isLifted,
-  refusals,
-  resumeNumber,
-  type Believed,
-  type Ruling
-} from '../../lib/trust/index.ts'
-import { baseOf, settle } from '../../lib/trust/belief/settle.ts'
+  rivalsMax
+} from '../../lib/base/limits.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import type { Release } from '../../lib/records/authority/release.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { admittedReleases } from '../../lib/trust/belief/order.ts'
+import { believeNothing, baseOf, settle } from '../../lib/trust/belief/settle.ts'
+import { Admission, type Ruling } from '../../lib/trust/intake/admission.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
+import { isLifted, refusals, resumeNumber } from '../../lib/trust/views/permission.ts'
 import {
   foundNetwork,
   headUnder,

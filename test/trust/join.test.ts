@@ -1,6 +1,8 @@
 import test from 'brittle'
-import { isOtaError, toHex } from '../../lib/base/index.ts'
-import { formatJoin, parseJoin, toName } from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import { formatJoin, parseJoin } from '../../lib/trust/join.ts'
+import { toName } from '../../lib/trust/names.ts'
 import { idOf } from '../tools/people.ts'
 
 test('a join string says the network and, if it can, a trust not to go below', (t) => {

@@ -1,6 +1,7 @@
 import { array, assert, property, uint8Array } from 'fast-check'
 import test from 'brittle'
-import { hash, hash128, ManyHashes } from '../../lib/trust/index.ts'
+import { hash, hash128 } from '../../lib/trust/hash.ts'
+import { ManyHashes } from '../../lib/trust/many/hashes.ts'
 
 const bytes = (view: DataView, size: number) =>
   new Uint8Array(view.buffer, view.byteOffset, size).slice()

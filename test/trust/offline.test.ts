@@ -1,13 +1,9 @@
 import test from 'brittle'
-import type { Statement } from '../../lib/records/index.ts'
-import {
-  admit,
-  believeNothing,
-  judgeAllOffline,
-  judgeOffline,
-  type Believed,
-  type Judgement
-} from '../../lib/trust/index.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { judgeAllOffline, judgeOffline, type Judgement } from '../../lib/trust/intake/offline.ts'
 import {
   foundNetwork,
   headUnder,

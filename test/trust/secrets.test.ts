@@ -1,17 +1,10 @@
 import test from 'brittle'
 import sodium from 'sodium-native'
-import { concat, equal, isZero, toHex, type Bytes } from '../../lib/base/index.ts'
-import {
-  buildAnchor,
-  hash,
-  keyPairFromSeed,
-  openSecret,
-  proofAt,
-  sealSecret,
-  sign,
-  verify,
-  wipe
-} from '../../lib/trust/index.ts'
+import { concat, equal, isZero, toHex, type Bytes } from '../../lib/base/bytes.ts'
+import { buildAnchor, proofAt } from '../../lib/trust/draw.ts'
+import { hash } from '../../lib/trust/hash.ts'
+import { keyPairFromSeed, sign, verify } from '../../lib/trust/keys.ts'
+import { openSecret, sealSecret, wipe } from '../../lib/trust/secretbox.ts'
 import { keyOf } from '../tools/people.ts'
 
 const cost = { ops: 1, memory: 8_192 }

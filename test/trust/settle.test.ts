@@ -1,15 +1,13 @@
 import test from 'brittle'
 import { assert, constantFrom, property, shuffledSubarray, tuple } from 'fast-check'
-import { equal, toHex } from '../../lib/base/index.ts'
-import { encodeCanonical, type Control, type Statement } from '../../lib/records/index.ts'
-import {
-  admit,
-  Admission,
-  authorityDigest,
-  believeNothing,
-  type Believed
-} from '../../lib/trust/index.ts'
-import { baseOf, settle } from '../../lib/trust/belief/settle.ts'
+import { equal, toHex } from '../../lib/base/bytes.ts'
+import type { Control } from '../../lib/records/authority/control.ts'
+import { encodeCanonical, type Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing, baseOf, settle } from '../../lib/trust/belief/settle.ts'
+import { Admission } from '../../lib/trust/intake/admission.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import {
   drawEntry,
   foundNetwork,
@@ -29,10 +27,10 @@ import {
   signRevoke,
   signTrust,
   testNowMs,
-  testPolicy,
   unsigned,
   type TrustSpec
 } from '../tools/people.ts'
+import { testPolicy } from '../tools/policy.ts'
 
 // Everything a network can say, in one hat: rotations, a fork and what heals it, a raised epoch,
 // releases of one number and of one draw number, controls and what lifts them, drafts.

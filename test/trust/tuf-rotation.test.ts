@@ -1,7 +1,9 @@
 import test from 'brittle'
-import { isOtaError } from '../../lib/base/index.ts'
-import type { Statement } from '../../lib/records/index.ts'
-import { admit, believeNothing, type Believed } from '../../lib/trust/index.ts'
+import { isOtaError } from '../../lib/base/errors.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { believeNothing } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
 import {
   foundNetwork,
   headUnder,

@@ -1,18 +1,17 @@
 import test from 'brittle'
-import { DAY, toHex } from '../../lib/base/index.ts'
-import type { Statement, Trust } from '../../lib/records/index.ts'
-import {
-  admit,
-  admittedReleases,
-  believeNothing,
-  expired,
-  hasKey,
-  permission,
-  signedDateMs,
-  Slots,
-  verifyMembership,
-  type Believed
-} from '../../lib/trust/index.ts'
+import { toHex } from '../../lib/base/bytes.ts'
+import { DAY } from '../../lib/base/units.ts'
+import type { Statement } from '../../lib/records/authority/statement.ts'
+import type { Trust } from '../../lib/records/authority/trust.ts'
+import type { Believed } from '../../lib/trust/belief/believed.ts'
+import { admittedReleases } from '../../lib/trust/belief/order.ts'
+import { hasKey } from '../../lib/trust/belief/quorum.ts'
+import { believeNothing, expired } from '../../lib/trust/belief/settle.ts'
+import { admit } from '../../lib/trust/intake/admit.ts'
+import { verifyMembership } from '../../lib/trust/membership.ts'
+import { Slots } from '../../lib/trust/slots.ts'
+import { permission } from '../../lib/trust/views/permission.ts'
+import { signedDateMs } from '../../lib/trust/views/signed-date.ts'
 import { bareNode, nodeOf, told } from '../tools/authority.ts'
 import {
   foundNetwork,

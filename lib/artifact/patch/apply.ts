@@ -1,4 +1,4 @@
-import { equal, type Bytes } from '../../base/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
 import { ByteReader } from '../varint.ts'
 import type { Literals } from './literals.ts'
 import { Pages, type ReadSource } from './pages.ts'

@@ -1,4 +1,5 @@
-import { KIB, MIB, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import { Matches } from './match.ts'
 import { parse } from './parse.ts'
 import { sampleOf } from './sample.ts'

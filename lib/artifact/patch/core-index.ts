@@ -1,4 +1,5 @@
-import { equal, fromText, KIB, type Bytes } from '../../base/index.ts'
+import { equal, fromText, type Bytes } from '../../base/bytes.ts'
+import { KIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
 import { badPatch, Sink } from './sink.ts'
 

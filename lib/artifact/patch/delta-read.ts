@@ -1,13 +1,5 @@
-import {
-  compare,
-  concat,
-  fileBytesMax,
-  fromText,
-  pathBytesMax,
-  toHex,
-  treeEntriesMax,
-  type Bytes
-} from '../../base/index.ts'
+import { compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { fileBytesMax, pathBytesMax, treeEntriesMax } from '../../base/limits.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
 import { pathFromBytes } from '../paths.ts'
 import { ByteReader } from '../varint.ts'

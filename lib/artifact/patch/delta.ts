@@ -1,4 +1,4 @@
-import { compare, equal, fromText, toHex, type Bytes } from '../../base/index.ts'
+import { compare, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
 import { Sink } from './sink.ts'
 

@@ -1,6 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import { badPatch } from './sink.ts'
-import type { Sink } from './sink.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { badPatch, type Sink } from './sink.ts'
 import type { ByteReader } from '../varint.ts'
 
 /** 0 raw, 1 brotli, window up to 2^24; 2 brotli large window, up to 2^27. */

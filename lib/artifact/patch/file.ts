@@ -1,4 +1,5 @@
-import { concat, equal, fromText, MIB, type Bytes } from '../../base/index.ts'
+import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
+import { MIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
 import { readDesc, writeDesc, type Desc, type PackedStream } from './desc.ts'
 import { badPatch, Sink } from './sink.ts'

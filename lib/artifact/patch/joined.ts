@@ -1,4 +1,6 @@
-import { assert, toHex, type Bytes, type Disk } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
 import { readExactly } from '../sequence.ts'
 import type { FileEntry } from './delta.ts'
 

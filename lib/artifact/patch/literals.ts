@@ -1,5 +1,7 @@
 import { constants, createBrotliDecompress, type BrotliDecompress } from 'node:zlib'
-import { KIB, MIB, OtaError, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { KIB, MIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
 import type { Desc } from './desc.ts'
 import { badPatch } from './sink.ts'

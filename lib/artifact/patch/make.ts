@@ -1,4 +1,7 @@
-import { MIB, OtaError, type Bytes, type Disk } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { MIB } from '../../base/units.ts'
 import { encodeManifest, treeDigest, type Manifest } from '../manifest.ts'
 import { encodeDelta, type TreeDelta } from './delta.ts'
 import {

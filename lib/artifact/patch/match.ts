@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /** Fewer bits cost more steps of the search, more bits no less: three bytes are all it looks at. */
 const bucketBitsLeast = 16

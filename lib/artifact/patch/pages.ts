@@ -1,4 +1,5 @@
-import { KIB, MIB, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { KIB, MIB } from '../../base/units.ts'
 
 /** The source of a window: `size` bytes from `at`, which lie inside it. */
 export type ReadSource = (at: number, size: number) => Promise<Bytes>

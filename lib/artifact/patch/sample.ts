@@ -1,4 +1,5 @@
-import { concat, KIB, type Bytes } from '../../base/index.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { KIB } from '../../base/units.ts'
 import type { Matches } from './match.ts'
 
 const blockBytes = 4 * KIB

@@ -1,4 +1,6 @@
-import { assert, OtaError, type Bytes } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** Grows as bytes come; for streams that are written a few bytes at a time. */
 export class Sink {

@@ -1,5 +1,7 @@
 import { brotliCompress, brotliDecompress, constants, type BrotliOptions } from 'node:zlib'
-import { MIB, OtaError, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { MIB } from '../../base/units.ts'
 import type { Desc, PackedStream, StreamCodec } from './desc.ts'
 import { badPatch } from './sink.ts'
 

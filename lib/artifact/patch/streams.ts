@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { Sink } from './sink.ts'
 import type { Op } from './parse.ts'
 

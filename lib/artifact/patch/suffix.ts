@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /**
  * The suffixes of `text` in ascending order: all of them, or with a `step` of 2 those at even

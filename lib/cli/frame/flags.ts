@@ -1,5 +1,6 @@
 import { parseArgs, type ParseArgsConfig } from 'node:util'
-import { OtaError, assert } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { OtaError } from '../../base/errors.ts'
 import { suggest } from './suggest.ts'
 import { parseCount, parseDuration, parseShare } from './units.ts'
 

@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import { toName, toShortName } from '../../trust/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { toName, toShortName } from '../../trust/names.ts'
 
 /** What goes into `data` of an NDJSON line; bytes become whole z32 names. */
 export type Value =

@@ -1,4 +1,5 @@
-import { OtaError, type Disk } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
 
 /**
  * Whether a file can get this absolute path, asked before the work that makes it. Throws `USAGE`

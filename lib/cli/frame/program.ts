@@ -1,4 +1,5 @@
-import { EXIT, OtaError, isOtaError, type Code } from '../../base/index.ts'
+import { EXIT, type Code } from '../../base/codes.ts'
+import { OtaError, isOtaError } from '../../base/errors.ts'
 import { COMMON, parseFlags, type Flags, type FlagTable } from './flags.ts'
 import { hinted, placeTyped } from './hinted.ts'
 import { fitPage } from './page.ts'

@@ -1,4 +1,5 @@
-import { OtaError, alloc, concat, type Bytes } from '../../base/index.ts'
+import { alloc, concat, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
 import type { Sink } from './output.ts'
 
 /** The keyboard, as far as prompts need it. */

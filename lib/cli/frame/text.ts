@@ -1,5 +1,6 @@
-import { OtaError, fromText, toText, type Bytes } from '../../base/index.ts'
-import { toName } from '../../trust/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { toName } from '../../trust/names.ts'
 
 /** What is shown of a foreign text at most. */
 const SHOWN_BYTES = 4_096

@@ -1,5 +1,6 @@
 import { parse, TomlError } from 'smol-toml'
-import { mendCharacter, typedText, type Bytes, type Slip } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { mendCharacter, typedText, type Slip } from '../../base/typed.ts'
 
 /** A file as nested plain values, and its text to look for lines in. */
 export interface Toml {

@@ -1,4 +1,5 @@
-import { DAY, GIB, HOUR, KIB, MIB, MINUTE, OtaError, PPM, SECOND } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import { DAY, GIB, HOUR, KIB, MIB, MINUTE, PPM, SECOND } from '../../base/units.ts'
 
 const DURATIONS: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
 const SIZES: Readonly<Record<string, number>> = {

@@ -1,15 +1,14 @@
-import { equal, OtaError, SECOND, toHex, type Clock } from '../../base/index.ts'
-import type { Node } from '../../node/index.ts'
-import {
-  admittedReleases,
-  authorityDigest,
-  compareOrder,
-  toName,
-  toShortName,
-  type AnyKnown,
-  type Believed
-} from '../../trust/index.ts'
-import { amount } from '../frame/index.ts'
+import { equal, toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Clock } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import type { Node } from '../../node/node.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { AnyKnown } from '../../trust/belief/known.ts'
+import { admittedReleases, compareOrder } from '../../trust/belief/order.ts'
+import { toName, toShortName } from '../../trust/names.ts'
+import { authorityDigest } from '../../trust/views/digest.ts'
+import { amount } from '../frame/text.ts'
 import type { Around } from './around.ts'
 
 /** Peers answer within a round trip; what takes longer comes by itself. */

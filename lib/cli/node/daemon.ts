@@ -1,5 +1,5 @@
-import type { Log } from '../../base/index.ts'
-import { findUser } from '../../host/index.ts'
+import type { Log } from '../../base/ports.ts'
+import { findUser } from '../../host/rights/user.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { localApp } from './config/local.ts'
 import { Parts, readGround } from './ground.ts'

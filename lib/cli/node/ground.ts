@@ -1,21 +1,23 @@
 import { join } from 'node:path'
-import { MINUTE, type Clock, type Dice, type Disk, type Log } from '../../base/index.ts'
+import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
+import { MINUTE } from '../../base/units.ts'
 import { Life } from '../../base/life.ts'
-import { Authority } from '../../authority/index.ts'
-import { Pool } from '../../crowd/index.ts'
-import { Mirrors, Store } from '../../feed/index.ts'
-import { parseHostPort, Wire } from '../../gossip/index.ts'
-import {
-  compileLess,
-  realClock,
-  realDice,
-  realDisk,
-  windowBits,
-  workAside
-} from '../../host/index.ts'
-import type { Running } from '../../records/index.ts'
-import { newestCompleted } from '../../rollout/index.ts'
-import { admittedReleases, type Join } from '../../trust/index.ts'
+import { Authority } from '../../authority/authority.ts'
+import { Pool } from '../../crowd/pool.ts'
+import { Mirrors } from '../../feed/mirror/mirrors.ts'
+import { Store } from '../../feed/store.ts'
+import { parseHostPort } from '../../gossip/door/address.ts'
+import { Wire } from '../../gossip/wire.ts'
+import { realClock } from '../../host/clock.ts'
+import { realDice } from '../../host/dice.ts'
+import { realDisk } from '../../host/disk.ts'
+import { compileLess } from '../../host/engine.ts'
+import { workAside } from '../../host/work/aside.ts'
+import { windowBits } from '../../host/work/memory.ts'
+import type { Running } from '../../records/frames/hello.ts'
+import { newestCompleted } from '../../rollout/decide/completed.ts'
+import { admittedReleases } from '../../trust/belief/order.ts'
+import type { Join } from '../../trust/join.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { passiveOf } from './passive.ts'
 import { identityOf, keptPair, type Identity } from './identity.ts'

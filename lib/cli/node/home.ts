@@ -1,6 +1,6 @@
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
-import type { Context } from '../frame/index.ts'
+import type { Context } from '../frame/program.ts'
 
 /**
  * The folder that holds one app: `--home`, else `$XDG_STATE_HOME/upswell/node`; an empty variable
@@ -29,6 +29,6 @@ export function configFileOf(context: Context): { readonly file: string; readonl
 export async function controlSocket(context: Context): Promise<string> {
   const folder = join(homeOf(context), 'run')
   // Loaded late: the launcher's process comes past this file and must stay small.
-  const { socketPath } = await import('../../host/index.ts')
+  const { socketPath } = await import('../../host/launcher/socket-path.ts')
   return socketPath(folder, 'ctl.sock')
 }

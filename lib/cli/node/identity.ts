@@ -1,8 +1,14 @@
 import { join } from 'node:path'
-import { alloc, isOtaError, OtaError, type Bytes, type Dice, type Disk } from '../../base/index.ts'
-import { readLineFile, toLine } from '../../publish/index.ts'
-import { decodeInviteFile, decodeMembership, type InviteFile } from '../../records/index.ts'
-import { claimSlot, keyPairFromSeed, wipe, type Join, type KeyPair } from '../../trust/index.ts'
+import { alloc, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Dice, Disk } from '../../base/ports.ts'
+import { readLineFile, toLine } from '../../publish/papers/line.ts'
+import { decodeMembership } from '../../records/authority/membership.ts'
+import { decodeInviteFile, type InviteFile } from '../../records/people.ts'
+import { claimSlot } from '../../trust/invites.ts'
+import type { Join } from '../../trust/join.ts'
+import { keyPairFromSeed, type KeyPair } from '../../trust/keys.ts'
+import { wipe } from '../../trust/secretbox.ts'
 
 /** Who a node is: its reporting key and, with an invite, its slot. */
 export interface Identity {

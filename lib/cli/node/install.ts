@@ -1,7 +1,9 @@
 import { basename, join, resolve } from 'node:path'
-import { fromText, isOtaError, OtaError, toText, type Disk } from '../../base/index.ts'
-import type { UnitFile } from '../../host/index.ts'
-import type { Command, Context, Outcome } from '../frame/index.ts'
+import { fromText, toText } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { UnitFile } from '../../host/unit/unit.ts'
+import type { Command, Context, Outcome } from '../frame/program.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { configFileOf, homeOf } from './home.ts'
 
@@ -67,7 +69,8 @@ function serviceName(home: string): string {
 }
 
 async function install(context: Context): Promise<Outcome> {
-  const { realDisk, unitFiles } = await import('../../host/index.ts')
+  const { realDisk } = await import('../../host/disk.ts')
+  const { unitFiles } = await import('../../host/unit/unit.ts')
   const config = await soundConfig(context)
   const { name, folder, isHere } = targetOf(context)
   const script = join(import.meta.dirname, '..', '..', '..', 'bin', 'ota-node.js')
@@ -95,7 +98,8 @@ async function install(context: Context): Promise<Outcome> {
 }
 
 async function uninstall(context: Context): Promise<Outcome> {
-  const { isUnitOf, realDisk } = await import('../../host/index.ts')
+  const { isUnitOf } = await import('../../host/unit/unit.ts')
+  const { realDisk } = await import('../../host/disk.ts')
   const { name, folder, isHere } = targetOf(context)
   const disk = realDisk()
   const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))

@@ -1,8 +1,12 @@
 import { resolve } from 'node:path'
-import { equal, fromText, isOtaError, OtaError, type Bytes, type Disk } from '../../base/index.ts'
-import type { InviteFile } from '../../records/index.ts'
-import { checkInvite, formatJoin, parseJoin, toShortName, type Join } from '../../trust/index.ts'
-import type { Command, Context, Outcome } from '../frame/index.ts'
+import { equal, fromText, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { InviteFile } from '../../records/people.ts'
+import { checkInvite } from '../../trust/invites.ts'
+import { formatJoin, parseJoin, type Join } from '../../trust/join.ts'
+import { toShortName } from '../../trust/names.ts'
+import type { Command, Context, Outcome } from '../frame/program.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { configFileOf, homeOf } from './home.ts'
 
@@ -33,7 +37,7 @@ interface Asked {
 
 async function run(context: Context): Promise<Outcome> {
   // Loaded when asked for: the launcher shares this table and must stay small.
-  const { realDisk } = await import('../../host/index.ts')
+  const { realDisk } = await import('../../host/disk.ts')
   const disk = realDisk()
   const asked = await askedOf(context, disk)
   const { file } = configFileOf(context)

@@ -1,5 +1,7 @@
-import type { Facts, Log } from '../../base/index.ts'
-import { escapeText, type Sink } from '../frame/index.ts'
+import type { Facts } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import type { Sink } from '../frame/output.ts'
+import { escapeText } from '../frame/text.ts'
 import { edgeText } from './looks/history.ts'
 
 /** What a person at the terminal of a node wants to know, in words; all else is for collectors. */

@@ -1,15 +1,11 @@
-import type { Disk } from '../../base/index.ts'
-import {
-  findMeans,
-  isGrouped,
-  limitsOf,
-  readRunSpec,
-  readShadowReport,
-  showShadowReport,
-  type AppUser,
-  type Home,
-  type LimitsView
-} from '../../host/index.ts'
+import type { Disk } from '../../base/ports.ts'
+import { readRunSpec } from '../../host/app/runspec.ts'
+import { isGrouped } from '../../host/doctor/examine.ts'
+import type { Home } from '../../host/files/home.ts'
+import { findMeans } from '../../host/rights/drop.ts'
+import { limitsOf, type LimitsView } from '../../host/rights/limits.ts'
+import type { AppUser } from '../../host/rights/user.ts'
+import { readShadowReport, showShadowReport } from '../../host/shadow/report.ts'
 import { paramsInForce, type ParamsInForce } from './params.ts'
 
 /** What holds the app of this node, and what a shadow found of the release it is about. */

@@ -1,4 +1,4 @@
-import { runMain } from '../frame/index.ts'
+import { runMain } from '../frame/main.ts'
 import { nodeProgram } from './table.ts'
 
 /** Draining connections may take its time; an app is not cut short by its own launcher. */

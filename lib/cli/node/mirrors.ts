@@ -1,8 +1,8 @@
-import { isPeerFault } from '../../authority/index.ts'
-import { equal, toHex, type Bytes } from '../../base/index.ts'
-import type { Offer } from '../../crowd/index.ts'
-import type { MirrorTaker } from '../../feed/index.ts'
-import type { Wire } from '../../gossip/index.ts'
+import { isPeerFault } from '../../authority/fault.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import type { Offer } from '../../crowd/ports.ts'
+import type { MirrorTaker } from '../../feed/mirror/mirrors.ts'
+import type { Wire } from '../../gossip/wire.ts'
 import type { Ground } from './ground.ts'
 
 /** Evidence remembered as of no use here; then all is forgotten, which only costs asking again. */

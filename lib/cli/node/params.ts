@@ -1,6 +1,10 @@
-import { isOtaError, type Disk } from '../../base/index.ts'
-import { comingParams, paramsOf, readOtaJson, type Home } from '../../host/index.ts'
-import { changedParams, showParam, type ParamValue, type ParamValues } from '../../records/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { comingParams, paramsOf } from '../../host/app/params.ts'
+import { readOtaJson } from '../../host/app/runspec.ts'
+import type { Home } from '../../host/files/home.ts'
+import { changedParams, showParam } from '../../records/ota-json/params.ts'
+import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'
 
 /** Parameters of the app by name. */
 export type ParamsInForce = Readonly<Record<string, ParamValue>>

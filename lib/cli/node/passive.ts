@@ -1,5 +1,6 @@
-import { fromText, toText, type Disk, type Log } from '../../base/index.ts'
-import type { PassiveStore } from '../../gossip/index.ts'
+import { fromText, toText } from '../../base/bytes.ts'
+import type { Disk, Log } from '../../base/ports.ts'
+import type { PassiveStore } from '../../gossip/door/passive.ts'
 
 /** Far above what 256 addresses need; a longer file is not ours. */
 const bytesMax = 65_536

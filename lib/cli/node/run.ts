@@ -1,13 +1,16 @@
 import { join, resolve } from 'node:path'
-import { EXIT, OtaError, type Log } from '../../base/index.ts'
-import { withoutFlags, type Context, type Outcome } from '../frame/index.ts'
+import { EXIT } from '../../base/codes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { withoutFlags } from '../frame/hinted.ts'
+import type { Context, Outcome } from '../frame/program.ts'
 import { hasOwn } from './config/own.ts'
 import { readConfig, type Configured } from './config/read.ts'
 import { VERSION } from '../version.ts'
 import { configFileOf, homeOf } from './home.ts'
 import type { Layer } from './config/layers.ts'
 import type { NodeConfig } from './config/schema.ts'
-import type { LaunchConfig } from '../../host/index.ts'
+import type { LaunchConfig } from '../../host/launcher/config.ts'
 
 /** The configuration of this call: flags over environment over files. */
 async function configured(context: Context): Promise<Configured> {

@@ -1,4 +1,5 @@
-import type { Command, FlagTable } from '../frame/index.ts'
+import type { FlagTable } from '../frame/flags.ts'
+import type { Command } from '../frame/program.ts'
 
 const runFlags: FlagTable = {
   network: { type: 'text' },

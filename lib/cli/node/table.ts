@@ -1,4 +1,4 @@
-import type { Command, Program } from '../frame/index.ts'
+import type { Command, Program } from '../frame/program.ts'
 import { VERSION } from '../version.ts'
 import { bundles } from './bundle/index.ts'
 import { configs } from './config/index.ts'

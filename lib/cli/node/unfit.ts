@@ -1,12 +1,8 @@
-import { isOtaError, type Disk } from '../../base/index.ts'
-import {
-  comingParams,
-  makeRunSpec,
-  readOtaJson,
-  type Facts,
-  type LocalApp
-} from '../../host/index.ts'
-import type { Home } from '../../host/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { comingParams } from '../../host/app/params.ts'
+import { makeRunSpec, readOtaJson, type Facts, type LocalApp } from '../../host/app/runspec.ts'
+import type { Home } from '../../host/files/home.ts'
 
 /** What is looked at to say why a release is not for this machine. */
 export interface UnfitParts {

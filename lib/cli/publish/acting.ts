@@ -1,7 +1,11 @@
-import { OtaError } from '../../base/index.ts'
-import { actorFor, type Desk, type KeyInfo, type SigningKey } from '../../publish/index.ts'
-import type { RoleName, Trust } from '../../records/index.ts'
-import type { Context } from '../frame/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import { actorFor } from '../../publish/acts/actor.ts'
+import type { Desk } from '../../publish/desk.ts'
+import type { KeyInfo } from '../../publish/papers/key-codec.ts'
+import type { SigningKey } from '../../publish/papers/keyfile.ts'
+import type { RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { Context } from '../frame/program.ts'
 import { Passphrases, openKey } from './signer.ts'
 
 /** The key that acts alone in a role: the one of `--key`, else the only one here that may. */

@@ -1,16 +1,14 @@
-import { OtaError, equal, fromText, isOtaError, toText, type Bytes } from '../../base/index.ts'
-import { Authority } from '../../authority/index.ts'
-import { decodeStatement, type Trust } from '../../records/index.ts'
-import {
-  draftFrom,
-  listTrustDrafts,
-  readRequest,
-  readTrustDraft,
-  type Desk,
-  type Draft
-} from '../../publish/index.ts'
-import { formatJoin, parseJoin, type Believed, type Join } from '../../trust/index.ts'
-import { findByName } from '../frame/index.ts'
+import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../base/errors.ts'
+import { Authority } from '../../authority/authority.ts'
+import { decodeStatement } from '../../records/authority/statement.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { Desk } from '../../publish/desk.ts'
+import { draftFrom, readRequest, type Draft } from '../../publish/papers/request.ts'
+import { listTrustDrafts, readTrustDraft } from '../../publish/sign.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { formatJoin, parseJoin, type Join } from '../../trust/join.ts'
+import { findByName } from '../frame/text.ts'
 
 /** The join string this home follows, or null before `init` or `join`. */
 export async function readJoin({ disk, places }: Desk): Promise<Join | null> {

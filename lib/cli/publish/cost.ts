@@ -1,7 +1,11 @@
-import { PPM } from '../../base/index.ts'
-import type { Artifact } from '../../records/index.ts'
-import type { Download, Downloads, Lint, MissingTree, PatchesMade } from '../../publish/index.ts'
-import { amount, escapeText, formatSize, type Output, type Value } from '../frame/index.ts'
+import { PPM, formatSize } from '../../base/units.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { Lint } from '../../publish/lint.ts'
+import type { Download, Downloads } from '../../publish/patches/downloads.ts'
+import type { PatchesMade } from '../../publish/patches/make.ts'
+import type { MissingTree } from '../../publish/patches/trees.ts'
+import type { Output, Value } from '../frame/output.ts'
+import { amount, escapeText } from '../frame/text.ts'
 
 /** What a node fetches that has nothing: the solid stream, or the whole tree core. */
 function firstInstall({ tree }: Artifact, solidBytes: number | null) {

@@ -1,15 +1,19 @@
-import { OtaError, copy, equal, toText, type Bytes, type Disk } from '../../base/index.ts'
-import {
-  addSignatures,
-  aloneDisk,
-  layTree,
-  readDescriptor,
-  realClock,
-  realDice
-} from '../../host/index.ts'
-import { placesAt, placesIn, toLine, type Desk } from '../../publish/index.ts'
-import { boxCostMax, boxMemoryMin } from '../../trust/index.ts'
-import { escapeText, firstLine, parseSize, type Context } from '../frame/index.ts'
+import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { aloneDisk } from '../../host/alone.ts'
+import { realClock } from '../../host/clock.ts'
+import { readDescriptor } from '../../host/descriptor.ts'
+import { realDice } from '../../host/dice.ts'
+import { layTree } from '../../host/source/laid.ts'
+import { addSignatures } from '../../host/source/signatures.ts'
+import { placesAt, placesIn, type Desk } from '../../publish/desk.ts'
+import { toLine } from '../../publish/papers/line.ts'
+import { boxCostMax, boxMemoryMin } from '../../trust/secretbox.ts'
+import type { Context } from '../frame/program.ts'
+import { firstLine } from '../frame/prompt.ts'
+import { escapeText } from '../frame/text.ts'
+import { parseSize } from '../frame/units.ts'
 
 const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024

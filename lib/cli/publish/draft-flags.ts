@@ -1,4 +1,4 @@
-import type { FlagTable } from '../frame/index.ts'
+import type { FlagTable } from '../frame/flags.ts'
 import { networkFlags } from './flags.ts'
 
 /** Flags of commands that write a draft, or the pack it is made from. */

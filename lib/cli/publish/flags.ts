@@ -1,4 +1,4 @@
-import type { FlagTable } from '../frame/index.ts'
+import type { FlagTable } from '../frame/flags.ts'
 
 /** Flags of commands that go online. */
 export const networkFlags: FlagTable = {

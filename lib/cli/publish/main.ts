@@ -1,4 +1,4 @@
-import { runMain } from '../frame/index.ts'
+import { runMain } from '../frame/main.ts'
 import { publishProgram } from './table.ts'
 
 /** `ota-publish` on this process. */

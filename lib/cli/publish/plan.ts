@@ -1,21 +1,15 @@
-import {
-  isOtaError,
-  OtaError,
-  slipText,
-  typedText,
-  type Bytes,
-  type Slip
-} from '../../base/index.ts'
-import { heldRelease, type Desk } from '../../publish/index.ts'
-import { parseJsonText, type Json } from '../../records/index.ts'
-import {
-  compilePlan,
-  presetFor,
-  readPolicyFile,
-  type FindRelease,
-  type PolicyFile
-} from '../../rollout/index.ts'
-import { parseMoment, readToml, type Context } from '../frame/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import { slipText, typedText, type Slip } from '../../base/typed.ts'
+import type { Desk } from '../../publish/desk.ts'
+import { heldRelease } from '../../publish/drafts/propose.ts'
+import { parseJsonText, type Json } from '../../records/ota-json/json.ts'
+import type { FindRelease } from '../../rollout/plan/file-who.ts'
+import { readPolicyFile, type PolicyFile } from '../../rollout/plan/file.ts'
+import { compilePlan, presetFor } from '../../rollout/plan/presets.ts'
+import type { Context } from '../frame/program.ts'
+import { readToml } from '../frame/toml.ts'
+import { parseMoment } from '../frame/units.ts'
 import { zoneOffset } from '../node/config/zone.ts'
 import { openAuthority, releaseNamed } from './belief.ts'
 

@@ -1,7 +1,8 @@
-import { PPM } from '../../base/index.ts'
-import type { Policy, Stage } from '../../records/index.ts'
-import { leastMs, smallWidth } from '../../rollout/index.ts'
-import { amount, formatDuration } from '../frame/index.ts'
+import { PPM } from '../../base/units.ts'
+import type { Policy, Stage } from '../../records/authority/policy.ts'
+import { leastMs, smallWidth } from '../../rollout/plan/policy.ts'
+import { amount } from '../frame/text.ts'
+import { formatDuration } from '../frame/units.ts'
 
 /** The plan in words: what is signed, and the least time it takes. */
 export function planLine(policy: Policy): string {

@@ -1,29 +1,22 @@
-import {
-  MINUTE,
-  OtaError,
-  copy,
-  encodingOf,
-  toText,
-  withoutMark,
-  type Bytes
-} from '../../base/index.ts'
-import {
-  readDescriptor,
-  readSshPublicKey,
-  signWithAgent,
-  signWithCommand,
-  splitCommand
-} from '../../host/index.ts'
+import { copy, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { encodingOf, withoutMark } from '../../base/typed.ts'
+import { MINUTE } from '../../base/units.ts'
+import { readDescriptor } from '../../host/descriptor.ts'
+import { signWithAgent } from '../../host/signer/agent.ts'
+import { splitCommand } from '../../host/signer/argv.ts'
+import { signWithCommand } from '../../host/signer/command.ts'
+import { readSshPublicKey } from '../../host/signer/public-key.ts'
+import type { Desk } from '../../publish/desk.ts'
+import type { KeyInfo } from '../../publish/papers/key-codec.ts'
 import {
   keyElsewhere,
   unlockKey,
-  type Desk,
   type Elsewhere,
-  type KeyInfo,
   type SigningKey
-} from '../../publish/index.ts'
-import { fromName } from '../../trust/index.ts'
-import type { Context } from '../frame/index.ts'
+} from '../../publish/papers/keyfile.ts'
+import { fromName } from '../../trust/names.ts'
+import type { Context } from '../frame/program.ts'
 
 /** A person may have to find a token, type a PIN and touch it. */
 const SIGN_MS = 2 * MINUTE

@@ -1,5 +1,6 @@
-import { assert } from '../../base/index.ts'
-import type { Command, Context, FlagTable, Outcome, Program } from '../frame/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { FlagTable } from '../frame/flags.ts'
+import type { Command, Context, Outcome, Program } from '../frame/program.ts'
 import { overview } from './overview.ts'
 import { pages } from './usage.ts'
 import { VERSION } from '../version.ts'

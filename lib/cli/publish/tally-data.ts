@@ -1,4 +1,5 @@
-import { shortest, type Draft, type Tally } from '../../publish/index.ts'
+import type { Draft } from '../../publish/papers/request.ts'
+import { shortest, type Tally } from '../../publish/tally.ts'
 
 /** `{release, have, need, signers}`: what was counted, for `--json`. */
 export function tallyData(draft: Draft, count: Tally) {

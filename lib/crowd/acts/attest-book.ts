@@ -1,5 +1,6 @@
-import { DAY, equal, toHex, type Bytes } from '../../base/index.ts'
-import type { Evidence } from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef } from '../ports.ts'
 import { actOf, own, type Act, type Book } from './act.ts'
 import type { Ground } from './ground.ts'

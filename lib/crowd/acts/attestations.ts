@@ -1,4 +1,4 @@
-import { isLifted } from '../../trust/index.ts'
+import { isLifted } from '../../trust/views/permission.ts'
 import { actsOf, type AttestBook, type AttestSlot } from './attest-book.ts'
 import type { Ground } from './ground.ts'
 import type { Attestations, Dispute } from './types.ts'

@@ -1,5 +1,6 @@
-import { alloc, DAY, toHex } from '../../base/index.ts'
-import type { Beacon, Evidence } from '../../records/index.ts'
+import { alloc, toHex } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import type { Beacon, Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef } from '../ports.ts'
 import { actOf, own, proofOf, type Act, type Book } from './act.ts'
 import type { Ground } from './ground.ts'

@@ -1,4 +1,4 @@
-import { DAY, HOUR } from '../../base/index.ts'
+import { DAY, HOUR } from '../../base/units.ts'
 import type { BeaconBook } from './beacon-book.ts'
 import type { Ground } from './ground.ts'
 import type { Freshness } from './types.ts'

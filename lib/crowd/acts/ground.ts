@@ -1,6 +1,8 @@
-import { toHex } from '../../base/index.ts'
-import type { Member, RoleName } from '../../records/index.ts'
-import { countSigners, membersOf, type Believed, type KnownRelease } from '../../trust/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Member, RoleName } from '../../records/authority/roles.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { countSigners, membersOf } from '../../trust/belief/quorum.ts'
 
 /** Who may act, and on what, read from one belief. */
 export interface Ground {

@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import type { Brake } from '../../records/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Brake } from '../../records/evidence/evidence.ts'
 
 /** A brake in force on a release, as people are shown it. Times in unix ms. */
 export interface BrakeView {

@@ -1,4 +1,4 @@
-import type { Cause } from '../../records/index.ts'
+import type { Cause } from '../../records/evidence/evidence.ts'
 import { wordOf, type Voice } from './voices.ts'
 
 /** What one node found when it ran a release in a shadow, beside what runs. */

@@ -1,5 +1,5 @@
-import { toHex, type Bytes } from '../../base/index.ts'
-import type { Evidence } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../ports.ts'
 import { SIZE } from '../sets/load.ts'

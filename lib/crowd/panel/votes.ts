@@ -1,6 +1,7 @@
-import { ballotOf, type Vote } from '../../records/index.ts'
-import { equal } from '../../base/index.ts'
-import type { Believed } from '../../trust/index.ts'
+import { ballotOf } from '../../records/authority/assent.ts'
+import type { Vote } from '../../records/evidence/evidence.ts'
+import { equal } from '../../base/bytes.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
 import type { Rollout } from '../rollouts.ts'
 import { wordOf, type Voice } from './voices.ts'
 

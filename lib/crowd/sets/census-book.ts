@@ -1,5 +1,5 @@
-import { toHex, type Bytes } from '../../base/index.ts'
-import type { Evidence } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
 import {
   censusInterval,
   CensusSet,
@@ -9,7 +9,7 @@ import {
   type Member,
   type Pace
 } from './census.ts'
-import { evidenceId } from '../../trust/index.ts'
+import { evidenceId } from '../../trust/ids.ts'
 import { duplicate, ignored, rejected } from '../answers.ts'
 import { censusSalt, censusTicket } from '../draws.ts'
 import type { Told } from './fleet.ts'

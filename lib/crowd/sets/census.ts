@@ -1,5 +1,6 @@
-import { fromChars, fromHex, HOUR, MINUTE, toChars, toHex, type Bytes } from '../../base/index.ts'
-import type { Census, Evidence } from '../../records/index.ts'
+import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { Census, Evidence } from '../../records/evidence/evidence.ts'
 import { log2q } from '../kernel.ts'
 import type { SetRef, SetView } from '../ports.ts'
 import { ones, rankBytes } from './stage-set.ts'

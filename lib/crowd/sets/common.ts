@@ -1,5 +1,5 @@
-import { fromText, toHex } from '../../base/index.ts'
-import { hash } from '../../trust/index.ts'
+import { fromText, toHex } from '../../base/bytes.ts'
+import { hash } from '../../trust/hash.ts'
 
 /** Above every rank in hex. */
 const top = 'g'

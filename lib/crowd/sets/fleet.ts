@@ -1,5 +1,6 @@
-import { PPM, toHex, type Bytes } from '../../base/index.ts'
-import type { Census } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import type { Census } from '../../records/evidence/evidence.ts'
 import type { PoolSeat } from './seats.ts'
 
 /** What one node said of itself. */

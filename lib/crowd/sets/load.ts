@@ -1,4 +1,4 @@
-import { evidenceHeldBytesMax } from '../../base/index.ts'
+import { evidenceHeldBytesMax } from '../../base/limits.ts'
 
 /** Evidence that goes as one when there is too much of it. */
 export interface Load {

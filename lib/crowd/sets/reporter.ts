@@ -1,5 +1,5 @@
-import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/index.ts'
-import type { Cause, Evidence, Metric } from '../../records/index.ts'
+import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
+import type { Cause, Evidence, Metric } from '../../records/evidence/evidence.ts'
 import type { Arm } from '../bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetView } from '../ports.ts'

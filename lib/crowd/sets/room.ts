@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import type { Evidence } from '../../records/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
 import { armOf, stageOf, whoOf, type Arm } from '../bands.ts'
 import { placeOf, reporterRank } from '../draws.ts'
 import { Folder, type Fold } from './fold.ts'

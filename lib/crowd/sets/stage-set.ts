@@ -1,4 +1,4 @@
-import { alloc, type Bytes } from '../../base/index.ts'
+import { alloc, type Bytes } from '../../base/bytes.ts'
 import type { Arm } from '../bands.ts'
 import type { U64 } from '../draws.ts'
 import type { SetRef, SetView } from '../ports.ts'

@@ -1,5 +1,5 @@
-import { toHex, type Bytes } from '../../base/index.ts'
-import type { Evidence } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef, SetView } from '../ports.ts'
 import { ones, rankBytes } from './stage-set.ts'
 

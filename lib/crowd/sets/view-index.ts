@@ -1,4 +1,4 @@
-import { toHex, type Bytes } from '../../base/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { SetView } from '../ports.ts'
 
 /** Wires of a view by id, made once per view: gossip asks for ids, not for sets. */

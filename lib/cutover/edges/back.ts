@@ -1,5 +1,5 @@
-import { assert } from '../../base/index.ts'
-import type { Pair, Pointer } from '../../records/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { Pair, Pointer } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import { doesNotStayUp, whyOf, type Reason } from '../reasons.ts'
 import type { Op, Slot, SlotName } from '../state.ts'

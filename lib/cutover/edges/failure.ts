@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/index.ts'
+import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 

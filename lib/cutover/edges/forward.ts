@@ -1,5 +1,5 @@
-import { HOUR, MINUTE } from '../../base/index.ts'
-import type { ReleaseName } from '../../records/index.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { ReleaseName } from '../../records/pointer.ts'
 import { backoffMs } from '../keepalive.ts'
 import { isQuarantined } from '../quarantine.ts'
 import { whyOf, type Reason } from '../reasons.ts'

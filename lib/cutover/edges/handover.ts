@@ -1,5 +1,5 @@
-import { assert } from '../../base/index.ts'
-import type { Pointer } from '../../records/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { Pointer } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 import type { Op, SlotName } from '../state.ts'

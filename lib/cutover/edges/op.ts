@@ -1,4 +1,4 @@
-import { OP_STATES } from '../../records/index.ts'
+import { OP_STATES } from '../../records/journal-line.ts'
 import { plainPlan, type Op, type OpState } from '../state.ts'
 
 /** Starts that killed the whole machine, after which a release is given up. */

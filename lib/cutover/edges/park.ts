@@ -1,4 +1,4 @@
-import type { ReleaseName } from '../../records/index.ts'
+import type { ReleaseName } from '../../records/pointer.ts'
 import { dropRestart } from './again.ts'
 import { serveAgain } from './handover.ts'
 import { commit, warmOver } from './trial.ts'

@@ -1,5 +1,5 @@
-import { HOUR, MINUTE } from '../../base/index.ts'
-import type { ReleaseName } from '../../records/index.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
+import type { ReleaseName } from '../../records/pointer.ts'
 import type { Event } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 import type { Op, OpState, Verdicts } from '../state.ts'

@@ -1,4 +1,4 @@
-import { DAY, HOUR, MINUTE, SECOND } from '../../base/index.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { previousStaysMs } from '../quarantine.ts'
 import type { Op, State } from '../state.ts'
 

@@ -1,5 +1,5 @@
-import { assert } from '../../base/index.ts'
-import type { Pair, ReleaseName } from '../../records/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { Pair, ReleaseName } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Op, Slot } from '../state.ts'
 import { proceedBack, takeBack, takenBack } from './back.ts'

@@ -1,4 +1,5 @@
-import { assert, MINUTE, SECOND } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
 import { backoffMs, isCrashLoop } from '../keepalive.ts'
 import type { Op, SlotName } from '../state.ts'

@@ -1,5 +1,6 @@
-import { assert } from '../../base/index.ts'
-import type { JournalDraft, Pair, Pointer, ReleaseName } from '../../records/index.ts'
+import { assert } from '../../base/assert.ts'
+import type { JournalDraft } from '../../records/journal-line.ts'
+import type { Pair, Pointer, ReleaseName } from '../../records/pointer.ts'
 import type { Edge } from './names.ts'
 import { applyLine, edgeLine } from '../fold.ts'
 import { isAgain } from './op.ts'

@@ -1,4 +1,4 @@
-import type { ReleaseName } from '../../records/index.ts'
+import type { ReleaseName } from '../../records/pointer.ts'
 import type { Event } from '../events.ts'
 import { liftedByResume } from '../quarantine.ts'
 import type { Op, Undo } from '../state.ts'

@@ -1,5 +1,8 @@
-import { assert, concat, OtaError, type Bytes, type Disk } from '../../base/index.ts'
-import { Hasher } from '../../trust/index.ts'
+import { assert } from '../../base/assert.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { Hasher } from '../../trust/hash.ts'
 
 /** So much of a file is in memory at a time. */
 const windowBytes = 1024 * 1024

@@ -1,13 +1,10 @@
-import {
-  coreBlockBytesMax,
-  equal,
-  formatSize,
-  offlinePapersBytesMax,
-  OtaError,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
-import { CoreHasher } from '../../artifact/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { coreBlockBytesMax, offlinePapersBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import { formatSize } from '../../base/units.ts'
+import { CoreHasher } from '../../artifact/corekey.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleSumBytes,
   bundleTag,
@@ -18,10 +15,9 @@ import {
   frameHeadBytes,
   readPaper,
   type BundleHead,
-  type CoreRef,
   type Paper
-} from '../../records/index.ts'
-import { toShortName } from '../../trust/index.ts'
+} from '../../records/bundle.ts'
+import { toShortName } from '../../trust/names.ts'
 import { FileReader } from './file.ts'
 import type { Carried } from './write.ts'
 

@@ -1,5 +1,6 @@
-import { OtaError, toHex, type Bytes } from '../../base/index.ts'
-import type { CoreRef } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 import type { Cores } from '../cores.ts'
 import { atDoor } from '../failure.ts'
 

@@ -1,22 +1,17 @@
-import {
-  compare,
-  equal,
-  offlinePapersBytesMax,
-  OtaError,
-  toHex,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
-import { CoreHasher } from '../../artifact/index.ts'
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { offlinePapersBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import { CoreHasher } from '../../artifact/corekey.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 import {
   bundleTag,
   comparePapers,
   encodeBundleHead,
   encodeFrameHead,
   readPaper,
-  type CoreRef,
   type Paper
-} from '../../records/index.ts'
+} from '../../records/bundle.ts'
 import { writeWhole, type FileWriter } from './file.ts'
 
 /** A core that goes into a file, from wherever its blocks are. */

@@ -1,13 +1,8 @@
-import {
-  fromText,
-  isOtaError,
-  OtaError,
-  SECOND,
-  type Bytes,
-  type Clock,
-  type Disk
-} from '../../base/index.ts'
-import { mirrorPlace } from '../../records/index.ts'
+import { fromText, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Clock, Disk } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import { mirrorPlace } from '../../records/mirror-place.ts'
 
 /** No byte within this time ends a request. */
 const stallMs = 15 * SECOND

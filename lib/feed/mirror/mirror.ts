@@ -1,18 +1,14 @@
-import {
-  concat,
-  evidenceBytesMax,
-  OtaError,
-  statementBytesMax,
-  type Bytes
-} from '../../base/index.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { evidenceBytesMax, statementBytesMax } from '../../base/limits.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 import {
   coreTableBytes,
   decodeMirrorIndex,
   mirrorIndexBytesMax,
-  type CoreRef,
   type MirrorIndex
-} from '../../records/index.ts'
-import { toName } from '../../trust/index.ts'
+} from '../../records/mirror.ts'
+import { toName } from '../../trust/names.ts'
 import type { Coming, Door } from './door.ts'
 import { CoreTree } from './tree.ts'
 

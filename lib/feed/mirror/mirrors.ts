@@ -1,21 +1,12 @@
-import {
-  DAY,
-  equal,
-  HOUR,
-  isOtaError,
-  MINUTE,
-  OtaError,
-  SECOND,
-  toHex,
-  type Bytes,
-  type Clock,
-  type Code,
-  type Dice,
-  type Disk,
-  type Log
-} from '../../base/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { inBackground, Life } from '../../base/life.ts'
-import { withoutLogin, type AuthId, type CoreRef } from '../../records/index.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
+import type { AuthId } from '../../records/frames/authority.ts'
+import { withoutLogin } from '../../records/mirror-place.ts'
 import { openDoor } from './door.ts'
 import { Mirror } from './mirror.ts'
 import type { CoreTree } from './tree.ts'

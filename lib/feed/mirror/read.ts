@@ -1,12 +1,10 @@
-import {
-  isOtaError,
-  offlinePapersBytesMax,
-  OtaError,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
-import { comparePapers, readPaper, type CoreRef, type Paper } from '../../records/index.ts'
-import { toName } from '../../trust/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import { offlinePapersBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
+import { comparePapers, readPaper, type Paper } from '../../records/bundle.ts'
+import { toName } from '../../trust/names.ts'
 import { checkNetwork, type Bundle, type ReadBundleOptions } from '../bundle/read.ts'
 import { folderDoor } from './door.ts'
 import { Mirror } from './mirror.ts'

@@ -1,6 +1,9 @@
-import { assert, equal, OtaError, toHex, type Bytes } from '../../base/index.ts'
-import { CoreHasher, leafHash, parentOf, type TreeNode } from '../../artifact/index.ts'
-import { coreTableBytes, decodeCoreTable, type CoreRef } from '../../records/index.ts'
+import { assert } from '../../base/assert.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { CoreHasher, leafHash, parentOf, type TreeNode } from '../../artifact/corekey.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
+import { coreTableBytes, decodeCoreTable } from '../../records/mirror.ts'
 
 /**
  * All hashes of a core, from the table before its blocks; made only if they are those of its key.

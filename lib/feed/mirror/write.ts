@@ -1,15 +1,16 @@
-import { equal, type Bytes, type Disk } from '../../base/index.ts'
-import { leafHash } from '../../artifact/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
+import { leafHash } from '../../artifact/corekey.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
+import type { AuthId } from '../../records/frames/authority.ts'
 import {
   coreTableBytes,
   decodeCoreTable,
   encodeCoreTable,
   encodeMirrorIndex,
-  type AuthId,
-  type BlockEntry,
-  type CoreRef
-} from '../../records/index.ts'
-import { toName } from '../../trust/index.ts'
+  type BlockEntry
+} from '../../records/mirror.ts'
+import { toName } from '../../trust/names.ts'
 import { writeWhole } from '../bundle/file.ts'
 import { otherCore, type Carried } from '../bundle/write.ts'
 import { CoreTree } from './tree.ts'

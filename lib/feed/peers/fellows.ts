@@ -1,6 +1,6 @@
 import type Hypercore from 'hypercore'
 import type { HypercorePeer } from 'hypercore'
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 import type { Fellow, Rarity } from './rarest.ts'
 
 /** Who is fetching too is looked up so often. */

@@ -1,4 +1,4 @@
-import { SECOND } from '../../base/index.ts'
+import { SECOND } from '../../base/units.ts'
 
 /** Nobody is late before this. */
 const patienceMs = 2 * SECOND

@@ -1,4 +1,5 @@
-import { assert, SECOND } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { SECOND } from '../../base/units.ts'
 
 /** Over so long a rate is taken. */
 const windowMs = 5 * SECOND

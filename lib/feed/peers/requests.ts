@@ -1,5 +1,5 @@
 import type { HypercorePeer, Replicator } from 'hypercore'
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { Run } from './showing.ts'
 
 /** What a core tells whoever fetches it. */

@@ -1,4 +1,5 @@
-import { MIB, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { MIB } from '../../base/units.ts'
 
 /** Blocks that came and were not read yet take so much memory at most. */
 const bytesMax = 8 * MIB

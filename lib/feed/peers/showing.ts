@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 
 /**
  * What came is shown to the others so often. Hypercore shows each block by itself to each peer,

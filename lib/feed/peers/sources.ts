@@ -1,16 +1,10 @@
 import type Hypercore from 'hypercore'
 import type { HypercorePeer } from 'hypercore'
-import {
-  fetchPeersMax,
-  KIB,
-  MINUTE,
-  SECOND,
-  toHex,
-  type Clock,
-  type Code,
-  type Dice,
-  type Log
-} from '../../base/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { fetchPeersMax } from '../../base/limits.ts'
+import type { Clock, Dice, Log } from '../../base/ports.ts'
+import { KIB, MINUTE, SECOND } from '../../base/units.ts'
 import { isStoreFull, translated } from '../failure.ts'
 import { Moves } from './moves.ts'
 import { Pace } from './pace.ts'

@@ -1,6 +1,10 @@
-import { equal, isOtaError, SECOND, type Bytes, type Log } from '../../base/index.ts'
-import { chainMax, decodeIndex, type IndexItem, type Step } from '../../artifact/index.ts'
-import type { Artifact, CoreRef } from '../../records/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import { decodeIndex, type IndexItem } from '../../artifact/patch/core-index.ts'
+import { chainMax, type Step } from '../../artifact/route.ts'
+import type { Artifact, CoreRef } from '../../records/authority/release.ts'
 import type { Fetch } from '../fetch.ts'
 
 /** An index that nobody shows in this time is done without: chunks need none. */

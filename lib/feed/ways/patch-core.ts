@@ -1,5 +1,7 @@
-import { OtaError, type Bytes } from '../../base/index.ts'
-import { routeBlockBytes, type IndexItem, type PatchBytes } from '../../artifact/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { routeBlockBytes, type IndexItem } from '../../artifact/patch/core-index.ts'
+import type { PatchBytes } from '../../artifact/unpack-patch.ts'
 import type { Fetch } from '../fetch.ts'
 
 /** Where the bytes of a way lie in its patch core. */

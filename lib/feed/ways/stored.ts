@@ -1,6 +1,7 @@
-import { equal } from '../../base/index.ts'
-import type { IndexItem, Route } from '../../artifact/index.ts'
-import type { Artifact, CoreRef } from '../../records/index.ts'
+import { equal } from '../../base/bytes.ts'
+import type { IndexItem } from '../../artifact/patch/core-index.ts'
+import type { Route } from '../../artifact/route.ts'
+import type { Artifact, CoreRef } from '../../records/authority/release.ts'
 import type { Fetch } from '../fetch.ts'
 import { blocksAt, bytesOfBlocks, type Place } from './patch-core.ts'
 

@@ -1,5 +1,5 @@
 import type { Socket } from 'node:net'
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 
 /** A socket is read again after this time at the latest, and a step more. */
 const pauseMostMs = 100

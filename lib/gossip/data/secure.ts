@@ -1,7 +1,8 @@
 import SecretStream from '@hyperswarm/secret-stream'
 import type { Socket } from 'node:net'
-import { SECOND, type Clock } from '../../base/index.ts'
-import type { KeyPair } from '../../trust/index.ts'
+import type { Clock } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
+import type { KeyPair } from '../../trust/keys.ts'
 
 /** Both ends prove their keys within this time: three ways of a packet. */
 const withinMs = 2 * SECOND

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { Links } from '../links.ts'
 import type { Peer } from '../peer.ts'
 import type { Data } from './data.ts'

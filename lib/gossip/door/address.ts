@@ -1,5 +1,6 @@
-import { fromHex, OtaError, type Bytes } from '../../base/index.ts'
-import { fromName, toName } from '../../trust/index.ts'
+import { fromHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { fromName, toName } from '../../trust/names.ts'
 
 export interface HostPort {
   readonly host: string

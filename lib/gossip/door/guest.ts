@@ -1,6 +1,6 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Connection } from 'hyperswarm'
-import { copy, type Bytes } from '../../base/index.ts'
+import { copy, type Bytes } from '../../base/bytes.ts'
 import type { StaticPeer } from './address.ts'
 import { topicOf, type Meeting } from './shards.ts'
 import type { Door } from './swarm.ts'

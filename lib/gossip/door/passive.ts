@@ -1,5 +1,6 @@
-import { MINUTE, SECOND, toHex, type Bytes } from '../../base/index.ts'
-import { HELLO_ROLE } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { HELLO_ROLE } from '../../records/frames/hello.ts'
 import { formatPeer, parsePeer, type StaticPeer } from './address.ts'
 import { Later } from '../later.ts'
 import type { Peer } from '../peer.ts'

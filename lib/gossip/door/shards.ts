@@ -1,5 +1,5 @@
-import { fromText, type Bytes } from '../../base/index.ts'
-import { hash } from '../../trust/index.ts'
+import { fromText, type Bytes } from '../../base/bytes.ts'
+import { hash } from '../../trust/hash.ts'
 
 /** A topic of the DHT that a node looks up, and perhaps announces itself under. */
 export interface Meeting {

@@ -1,4 +1,5 @@
-import { HOUR, MINUTE, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { HOUR, MINUTE } from '../../base/units.ts'
 import { Later } from '../later.ts'
 import type { Hub } from '../ports.ts'
 import { meetingsFor, shardBitsFor } from './shards.ts'

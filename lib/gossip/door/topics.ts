@@ -1,6 +1,6 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Discovery } from 'hyperswarm'
-import { toHex } from '../../base/index.ts'
+import { toHex } from '../../base/bytes.ts'
 import type { Meeting } from './shards.ts'
 
 /** The topics that a swarm is joined to, changed as a whole; connections outlast them. */

@@ -1,4 +1,4 @@
-import { authIdsMax } from '../../records/index.ts'
+import { authIdsMax } from '../../records/frames/authority.ts'
 
 /**
  * What one AUTH_IDS names of `list`, the most urgent first: all of it, or its first half frame and

@@ -1,17 +1,19 @@
-import { isPeerFault } from '../../authority/index.ts'
-import { equal, isOtaError, MINUTE, SECOND, toHex, type Bytes } from '../../base/index.ts'
+import { isPeerFault } from '../../authority/fault.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
+import { decodeStatement } from '../../records/authority/statement.ts'
 import {
   authIdsMax,
   authWantMax,
-  decodeStatement,
   encodeAuthIds,
   encodeHeads,
-  FRAME,
   type AuthId,
   type Heads
-} from '../../records/index.ts'
-import { statementId } from '../../trust/index.ts'
+} from '../../records/frames/authority.ts'
+import { FRAME } from '../../records/frames/index.ts'
+import { statementId } from '../../trust/ids.ts'
 import { Bucket } from '../bucket.ts'
 import { Later } from '../later.ts'
 import type { Peer } from '../peer.ts'

@@ -1,5 +1,12 @@
-import { equal, MINUTE, SECOND, toHex, type Bytes } from '../../base/index.ts'
-import { authIdsMax, authWantMax, encodeAuthWant, FRAME, type AuthId } from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import {
+  authIdsMax,
+  authWantMax,
+  encodeAuthWant,
+  type AuthId
+} from '../../records/frames/authority.ts'
+import { FRAME } from '../../records/frames/index.ts'
 import { Later } from '../later.ts'
 import type { Peer } from '../peer.ts'
 import { shed } from '../pick.ts'

@@ -1,5 +1,7 @@
-import { isOtaError, toHex, type Bytes } from '../../base/index.ts'
-import { decodeEvidence, type SetRef } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
+import type { SetRef } from '../../records/frames/set-ref.ts'
 import { shed } from '../pick.ts'
 import type { AuthoritySource } from '../ports.ts'
 

@@ -1,5 +1,9 @@
-import { alloc, isOtaError, MINUTE, SECOND } from '../../base/index.ts'
-import { decodeEvidence, type Hello, type SetRef } from '../../records/index.ts'
+import { alloc } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { MINUTE, SECOND } from '../../base/units.ts'
+import { decodeEvidence } from '../../records/evidence/envelope.ts'
+import type { Hello } from '../../records/frames/hello.ts'
+import type { SetRef } from '../../records/frames/set-ref.ts'
 import type { Hub } from '../ports.ts'
 
 /** The set of what beacons say: the newest word of each key. */

@@ -1,4 +1,5 @@
-import { toHex, type Log } from '../../base/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Log } from '../../base/ports.ts'
 import type { Passive } from '../door/passive.ts'
 import type { Door } from '../door/swarm.ts'
 import type { Exchange } from '../exchange.ts'

@@ -1,4 +1,4 @@
-import { SECOND } from '../../base/index.ts'
+import { SECOND } from '../../base/units.ts'
 import { begin, climb, ground, type Ladder, type Rung } from './ladder.ts'
 import type { Hub } from '../ports.ts'
 

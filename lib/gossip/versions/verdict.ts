@@ -1,5 +1,5 @@
-import type { Running } from '../../records/index.ts'
-import { compareOrder } from '../../trust/index.ts'
+import type { Running } from '../../records/frames/hello.ts'
+import { compareOrder } from '../../trust/belief/order.ts'
 
 /**
  * What a node makes of the release a peer runs. `none`: nothing, or it did not say. `current`: the

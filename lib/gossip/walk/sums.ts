@@ -1,6 +1,7 @@
-import { alloc, fromHex, type Bytes } from '../../base/index.ts'
-import type { SetView } from '../../crowd/index.ts'
-import { bucketCount, type SetRef, type Sum } from '../../records/index.ts'
+import { alloc, fromHex, type Bytes } from '../../base/bytes.ts'
+import type { SetView } from '../../crowd/ports.ts'
+import type { SetRef } from '../../records/frames/set-ref.ts'
+import { bucketCount, type Sum } from '../../records/frames/walk.ts'
 import type { Peer } from '../peer.ts'
 
 /** Short ids differ per connection, so a set is summed up for one peer at a time. */

@@ -1,27 +1,20 @@
-import {
-  alloc,
-  equal,
-  fromHex,
-  SECOND,
-  toHex,
-  verifyPerPeerPerSecondMax,
-  type Bytes
-} from '../../base/index.ts'
-import type { SetView } from '../../crowd/index.ts'
+import { alloc, equal, fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { verifyPerPeerPerSecondMax } from '../../base/limits.ts'
+import { SECOND } from '../../base/units.ts'
+import type { SetView } from '../../crowd/ports.ts'
+import { FRAME } from '../../records/frames/index.ts'
+import { setKey, type SetRef } from '../../records/frames/set-ref.ts'
 import {
   bucketCount,
   encodeBuckets,
   encodeIds,
   encodeSums,
-  FRAME,
   idsMax,
-  setKey,
   sumMax,
   type Buckets,
   type Ids,
-  type SetRef,
   type Sum
-} from '../../records/index.ts'
+} from '../../records/frames/walk.ts'
 import { Bucket } from '../bucket.ts'
 import { Later } from '../later.ts'
 import type { Peer } from '../peer.ts'

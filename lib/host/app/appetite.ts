@@ -1,5 +1,5 @@
 import { readFileSync } from 'node:fs'
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 
 /**
  * From this share of its limit on, a process that ends is taken to have ended for want of memory: a

@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
 import type { Ran } from '../bounded.ts'
 

@@ -1,6 +1,7 @@
-import type { Clock, Log } from '../../base/index.ts'
+import type { Clock, Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
-import type { Event, SlotName } from '../../cutover/index.ts'
+import type { Event } from '../../cutover/events.ts'
+import type { SlotName } from '../../cutover/state.ts'
 import { isState, type AppControl, type Question } from './control.ts'
 import type { RunSpec } from './runspec.ts'
 

@@ -1,5 +1,6 @@
-import { isOtaError, type Clock } from '../../base/index.ts'
-import type { SlotName } from '../../cutover/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { SlotName } from '../../cutover/state.ts'
 import type { Said } from '../launcher/said.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
 

@@ -1,4 +1,4 @@
-import type { Log } from '../../base/index.ts'
+import type { Log } from '../../base/ports.ts'
 import type { Serving } from '../launcher/config.ts'
 import type { LauncherClient } from './client.ts'
 import { local } from './running.ts'

@@ -1,17 +1,17 @@
 import { join } from 'node:path'
-import { isOtaError, OtaError, type Disk } from '../../base/index.ts'
-import { sameBut, scanTree } from '../../artifact/index.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { sameBut } from '../../artifact/manifest.ts'
+import { scanTree } from '../../artifact/scan.ts'
 import {
   changedParams,
   decodeParams,
   encodeParams,
   keepParams,
   restartFor,
-  sameProgram,
-  type OtaJson,
-  type ParamValues,
-  type Restart
-} from '../../records/index.ts'
+  sameProgram
+} from '../../records/ota-json/params.ts'
+import type { OtaJson, ParamValues, Restart } from '../../records/ota-json/types.ts'
 import type { Home } from '../files/home.ts'
 import { readOtaJson } from './runspec.ts'
 

@@ -1,6 +1,6 @@
 import { connect } from 'node:net'
-import type { Clock } from '../../base/index.ts'
-import type { Probe } from '../../records/index.ts'
+import type { Clock } from '../../base/ports.ts'
+import type { Probe } from '../../records/ota-json/types.ts'
 import { runBounded } from '../bounded.ts'
 import type { AppPrograms } from './programs.ts'
 

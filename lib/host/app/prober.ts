@@ -1,4 +1,4 @@
-import type { Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
 import { probeOnce, type Probed } from './probe.ts'
 import type { RunSpec } from './runspec.ts'

@@ -1,5 +1,5 @@
 import { readdir, readFile } from 'node:fs/promises'
-import { KIB } from '../../base/index.ts'
+import { KIB } from '../../base/units.ts'
 
 const pageBytes = 4 * KIB
 /** What must be free, by what the version before holds: the new one may need more. */

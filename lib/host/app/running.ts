@@ -1,4 +1,4 @@
-import type { Slot } from '../../cutover/index.ts'
+import type { Slot } from '../../cutover/state.ts'
 import type { SlotView } from '../launcher/config.ts'
 import { silence, type Word } from '../launcher/said.ts'
 import type { Appetite } from './appetite.ts'

@@ -1,17 +1,14 @@
 import { join } from 'node:path'
-import { fromText, OtaError, toText, type Disk } from '../../base/index.ts'
-import {
-  decodeOtaJson,
-  isReservedEnv,
-  type Argv,
-  type OtaJson,
-  type Probe,
-  type StateRules
-} from '../../records/index.ts'
-import type { Insistence } from '../../cutover/index.ts'
+import { fromText, toText } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { isReservedEnv } from '../../records/ota-json/argv.ts'
+import { decodeOtaJson } from '../../records/ota-json/decode.ts'
+import type { Argv, OtaJson, Probe, StateRules } from '../../records/ota-json/types.ts'
+import type { Insistence } from '../../cutover/state.ts'
 import { stopSignals, type SpawnOrder } from '../launcher/config.ts'
 
-export type { Insistence } from '../../cutover/index.ts'
+export type { Insistence } from '../../cutover/state.ts'
 
 /** What an app may use at most; bytes and counts, null: not bounded. */
 export type Limits = OtaJson['limits']

@@ -1,13 +1,10 @@
-import {
-  alloc,
-  concat,
-  isOtaError,
-  journalBytesMax,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
-import { decodeJournal, encodeJournalLine, type JournalDraft } from '../../records/index.ts'
-import type { State } from '../../cutover/index.ts'
+import { alloc, concat, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { journalBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { JournalDraft } from '../../records/journal-line.ts'
+import { decodeJournal, encodeJournalLine } from '../../records/journal.ts'
+import type { State } from '../../cutover/state.ts'
 
 /** Deleted when the disk is full, so that a take-back can still be journaled (S75). */
 const reserveBytes = 1_048_576

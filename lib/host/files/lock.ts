@@ -1,6 +1,6 @@
 import { open } from 'node:fs/promises'
 import locks from 'fs-native-extensions'
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 import { onDisk } from '../failure.ts'
 
 /**

@@ -1,7 +1,10 @@
 import { join } from 'node:path'
-import { isOtaError, type Disk, type Log } from '../../base/index.ts'
-import { pointerIn, type State } from '../../cutover/index.ts'
-import { decodePointer, type JournalDraft, type Pointer } from '../../records/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk, Log } from '../../base/ports.ts'
+import { pointerIn } from '../../cutover/fold.ts'
+import type { State } from '../../cutover/state.ts'
+import type { JournalDraft } from '../../records/journal-line.ts'
+import { decodePointer, type Pointer } from '../../records/pointer.ts'
 
 export interface FoundPointer {
   /** Null: nothing was ever installed here. */

@@ -8,7 +8,7 @@ import { findJail, type Jail } from './jail.ts'
 import { findProgram, systemPath } from './places.ts'
 
 /** What a machine can do for a rehearsal, by its number in reports. */
-export const capabilityNames = [
+const capabilityNames = [
   'userns',
   'netns',
   'mountns',

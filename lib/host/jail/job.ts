@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /** The user and group inside, and outside of nobody's files where we are root. */
 export const jailUser = '65534'

@@ -2,7 +2,7 @@ import { execFile, spawn } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { constants } from 'node:os'
 import { promisify } from 'node:util'
-import { concat, type Bytes } from '../../base/index.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
 import { onDisk } from '../failure.ts'
 import { jailUser, type JailEnd, type JailJob } from './job.ts'
 

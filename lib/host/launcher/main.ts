@@ -9,8 +9,16 @@ import { DaemonKeeper } from './daemon.ts'
 import { Front, type InCharge } from './front.ts'
 import { Incarnation } from './home/incarnation.ts'
 import { takePlace, type Place } from './home/place.ts'
-import { backlogOf, endingOf, orderOf, servingOf, signalOf } from './asked/orders.ts'
-import { slotOf, textOf, waitOf } from './asked/orders.ts'
+import {
+  backlogOf,
+  endingOf,
+  orderOf,
+  servingOf,
+  signalOf,
+  slotOf,
+  textOf,
+  waitOf
+} from './asked/orders.ts'
 import { OutputLog } from './output.ts'
 import { endStrays, forgetPid, livingPid, notePid } from './pids.ts'
 import { errnoOf, ifPossible } from '../failure.ts'

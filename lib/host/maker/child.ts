@@ -1,5 +1,5 @@
-import { isOtaError } from '../../base/index.ts'
-import type { PackStep } from '../../artifact/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { PackStep } from '../../artifact/patch/core.ts'
 import type { MakerWord, PatchOrder } from './order.ts'
 import { workOff } from './work.ts'
 

@@ -1,8 +1,11 @@
 import { fork, type ChildProcess } from 'node:child_process'
 import { setPriority } from 'node:os'
 import { join } from 'node:path'
-import { EXIT, KIB, MIB, OtaError, type Code } from '../../base/index.ts'
-import { bytesOf, type PackStep } from '../../artifact/index.ts'
+import { EXIT, type Code } from '../../base/codes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { KIB, MIB } from '../../base/units.ts'
+import { bytesOf } from '../../artifact/manifest.ts'
+import type { PackStep } from '../../artifact/patch/core.ts'
 import type { MadePatches, MakerWord, PatchOrder } from './order.ts'
 import { workOff } from './work.ts'
 

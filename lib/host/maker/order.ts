@@ -1,5 +1,7 @@
-import type { BaseCost, Pack, PackStep, TreeAt } from '../../artifact/index.ts'
-import type { CoreRef } from '../../records/index.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import type { BaseCost, PackStep } from '../../artifact/patch/core.ts'
+import type { TreeAt } from '../../artifact/patch/make.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
 
 /** What a process that makes patches is told. */
 export interface PatchOrder {

@@ -1,4 +1,5 @@
-import { packPatches, writeBlockFile, type BaseCost, type PackStep } from '../../artifact/index.ts'
+import { writeBlockFile } from '../../artifact/block-file.ts'
+import { packPatches, type BaseCost, type PackStep } from '../../artifact/patch/core.ts'
 import { aloneDisk } from '../alone.ts'
 import type { MadePatches, PatchOrder } from './order.ts'
 

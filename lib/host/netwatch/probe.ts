@@ -1,7 +1,7 @@
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { isOtaError } from '../../base/index.ts'
+import { isOtaError } from '../../base/errors.ts'
 import type { Jail } from '../jail/jail.ts'
 import { ownNode } from '../jail/own.ts'
 import { ourFolder, ownPlaces } from '../jail/program.ts'

@@ -73,7 +73,7 @@ export async function findMeans({ look = false } = {}): Promise<Means> {
 }
 
 /** The hard limit of open files of this process; null: none, or not told here. */
-export async function hardOpenFiles(): Promise<number | null> {
+async function hardOpenFiles(): Promise<number | null> {
   const text = await readFile('/proc/self/limits', 'utf8').catch(() => '')
   const found = /^Max open files\s+\S+\s+(\S+)/m.exec(text)?.[1]
   const value = Number(found)

@@ -1,7 +1,7 @@
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 import { errnoOf, onDisk } from '../failure.ts'
 import type { AppUser } from './user.ts'
 

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** Whom an app runs as. */
 export interface AppUser {

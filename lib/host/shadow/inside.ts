@@ -13,8 +13,15 @@ import { startProcess } from '../launcher/start.ts'
 import { Watch } from '../netwatch/watch.ts'
 import { judgeHookExit, type HookEnd } from '../state/exits.ts'
 import { Meter, overLimit } from './meters.ts'
-import { answerMs, selfCheckMs, shadowProbeMs } from './order.ts'
-import type { InsideEnd, InsideReason, ShadowOrder, ShadowWord } from './order.ts'
+import {
+  answerMs,
+  selfCheckMs,
+  shadowProbeMs,
+  type InsideEnd,
+  type InsideReason,
+  type ShadowOrder,
+  type ShadowWord
+} from './order.ts'
 
 const lookMs = 100
 const meterMs = 500

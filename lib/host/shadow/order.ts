@@ -1,4 +1,4 @@
-import type { Argv, Probe } from '../../records/index.ts'
+import type { Argv, Probe } from '../../records/ota-json/types.ts'
 import type { Destination } from '../netwatch/destination.ts'
 import type { Seen } from '../netwatch/verdict.ts'
 import type { WatchOrder } from '../netwatch/watch.ts'

@@ -1,5 +1,7 @@
 import { join } from 'node:path'
-import { fromText, MIB, toText, type Disk } from '../../base/index.ts'
+import { fromText, toText } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
+import { MIB } from '../../base/units.ts'
 import { showDestination, type Destination } from '../netwatch/destination.ts'
 import type { Seen } from '../netwatch/verdict.ts'
 import type { CopyWay } from '../snapshot/copy.ts'

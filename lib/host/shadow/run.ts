@@ -1,4 +1,5 @@
-import { isOtaError, type Log } from '../../base/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Log } from '../../base/ports.ts'
 import type { Jail } from '../jail/jail.ts'
 import { stayInJail } from '../jail/stay.ts'
 import { showDestination } from '../netwatch/destination.ts'

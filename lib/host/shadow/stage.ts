@@ -9,7 +9,7 @@ import type { SystemPlaces } from '../jail/places.ts'
 import { resolverAddress } from '../netwatch/resolver.ts'
 import { listeningSockets, socketsMax } from '../netwatch/sockets.ts'
 import type { Decoy, WatchOrder } from '../netwatch/watch.ts'
-import type { Probe } from '../../records/index.ts'
+import type { Probe } from '../../records/ota-json/types.ts'
 import type { ShadowOrder } from './order.ts'
 
 /** Where a release and its state stand in the jail: the same on every machine. */

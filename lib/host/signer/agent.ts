@@ -1,14 +1,7 @@
 import { createConnection, type Socket } from 'node:net'
-import {
-  KIB,
-  OtaError,
-  concat,
-  copy,
-  equal,
-  fromText,
-  toText,
-  type Bytes
-} from '../../base/index.ts'
+import { concat, copy, equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { KIB } from '../../base/units.ts'
 import { errnoOf } from '../failure.ts'
 
 /**

@@ -1,4 +1,4 @@
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 
 const BLANK = /[ \t]/
 

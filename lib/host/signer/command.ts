@@ -1,5 +1,6 @@
 import { spawn } from 'node:child_process'
-import { OtaError, concat, type Bytes } from '../../base/index.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
 import { errnoOf } from '../failure.ts'
 
 /** A raw Ed25519 signature. */

@@ -1,4 +1,5 @@
-import { OtaError, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
 import { ed25519Key } from './agent.ts'
 
 /**

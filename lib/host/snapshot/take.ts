@@ -1,4 +1,5 @@
-import { SECOND, type Clock } from '../../base/index.ts'
+import type { Clock } from '../../base/ports.ts'
+import { SECOND } from '../../base/units.ts'
 import { copyState, type CopyOptions, type CopyResult } from './copy.ts'
 
 /** An app of level 2 that can be asked to quiet its disk, or is not there at all. */

@@ -1,22 +1,13 @@
-import {
-  bundleBytesMax,
-  equal,
-  GIB,
-  MIB,
-  OtaError,
-  toHex,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
-import { hashFile, packTree, unpackTree, type Pack } from '../../artifact/index.ts'
-import {
-  decodeRecipe,
-  recipeFile,
-  toolchainText,
-  type Artifact,
-  type Recipe,
-  type Source
-} from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { bundleBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
+import { GIB, MIB } from '../../base/units.ts'
+import { packTree, type Pack } from '../../artifact/pack.ts'
+import { hashFile } from '../../artifact/scan.ts'
+import { unpackTree } from '../../artifact/unpack.ts'
+import type { Artifact, Source } from '../../records/authority/release.ts'
+import { decodeRecipe, recipeFile, toolchainText, type Recipe } from '../../records/recipe.ts'
 import type { JailLimits } from '../jail/job.ts'
 import { checkOut, type Checkout } from './checkout.ts'
 import { checkToolchain, findTools } from './toolchain.ts'

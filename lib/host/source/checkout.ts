@@ -1,5 +1,7 @@
-import { fromText, OtaError, toText } from '../../base/index.ts'
-import { encodeManifest, scanTree, treeDigest, type Manifest } from '../../artifact/index.ts'
+import { fromText, toText } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { encodeManifest, treeDigest, type Manifest } from '../../artifact/manifest.ts'
+import { scanTree } from '../../artifact/scan.ts'
 import { gitEnv, noGit, plainAttributes } from './git.ts'
 import { failed, insideTree, work, type Workshop } from './workshop.ts'
 

@@ -1,7 +1,7 @@
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { promisify } from 'node:util'
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 import { errnoOf } from '../failure.ts'
 import { systemPath } from '../jail/places.ts'
 

@@ -1,7 +1,9 @@
 import { execFile } from 'node:child_process'
 import { basename, dirname, join } from 'node:path'
-import { hashFile } from '../../artifact/index.ts'
-import { OtaError, toHex, type Disk } from '../../base/index.ts'
+import { hashFile } from '../../artifact/scan.ts'
+import { toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
 import { errnoOf } from '../failure.ts'
 import { systemPath } from '../jail/places.ts'
 

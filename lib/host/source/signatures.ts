@@ -1,7 +1,10 @@
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { encodeManifest, scanTree, treeDigest } from '../../artifact/index.ts'
-import { OtaError, toHex, type Disk } from '../../base/index.ts'
+import { encodeManifest, treeDigest } from '../../artifact/manifest.ts'
+import { scanTree } from '../../artifact/scan.ts'
+import { toHex } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
 import { onDisk } from '../failure.ts'
 
 /** Two stages of one artifact: a tree as it was built, and signatures made where their key is. */

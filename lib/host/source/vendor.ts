@@ -1,6 +1,12 @@
-import { equal, isOtaError, OtaError, toHex, type Bytes } from '../../base/index.ts'
-import { encodeManifest, treeDigest, type Manifest, type TreeEntry } from '../../artifact/index.ts'
-import { isWithin, recipeFile, type Recipe } from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import {
+  encodeManifest,
+  treeDigest,
+  type Manifest,
+  type TreeEntry
+} from '../../artifact/manifest.ts'
+import { isWithin, recipeFile, type Recipe } from '../../records/recipe.ts'
 
 /** Folders that package managers fill: nothing in one of these is of the authors' own writing. */
 const vendorNames = ['node_modules', 'vendor', 'bower_components', 'third_party']

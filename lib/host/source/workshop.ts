@@ -1,4 +1,7 @@
-import { GIB, isOtaError, MINUTE, MIB, OtaError, toText, type Disk } from '../../base/index.ts'
+import { toText } from '../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { GIB, MINUTE, MIB } from '../../base/units.ts'
 import { runJailed, type Jail } from '../jail/jail.ts'
 import type { JailEnd, JailLimits, Place } from '../jail/job.ts'
 

@@ -1,5 +1,6 @@
 import { createHash } from 'node:crypto'
-import type { CheckResult, StateRules } from '../../records/index.ts'
+import type { CheckResult } from '../../records/ota-json/result.ts'
+import type { StateRules } from '../../records/ota-json/types.ts'
 
 /** One side of a transition: what its version declares and what its check counted. */
 export interface Side {

@@ -1,5 +1,6 @@
-import { fromText, OtaError, toText, type Bytes } from '../../base/index.ts'
-import type { StateRules } from '../../records/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { StateRules } from '../../records/ota-json/types.ts'
 
 /** `state/<gen>.meta`: what this node knows of a generation; the app never sees it. */
 export interface GenMeta {

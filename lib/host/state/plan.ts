@@ -1,7 +1,8 @@
-import { OtaError } from '../../base/index.ts'
-import { stateFaults, type StateBefore, type StateRules } from '../../records/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import { stateFaults, type StateBefore } from '../../records/ota-json/change.ts'
+import type { StateRules } from '../../records/ota-json/types.ts'
 import type { RunSpec } from '../app/runspec.ts'
-import type { HandoverPlan, Insistence } from '../../cutover/index.ts'
+import type { HandoverPlan, Insistence } from '../../cutover/state.ts'
 
 /** What a plan is made of; `before` null: a first install. */
 export interface PlanFrom {

@@ -2,7 +2,7 @@ import { createHash } from 'node:crypto'
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 import { errnoOf, onDisk } from '../failure.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants

@@ -1,5 +1,6 @@
 import * as fs from 'node:fs/promises'
-import { diskMarginBytes, type Clock } from '../../base/index.ts'
+import { diskMarginBytes } from '../../base/limits.ts'
+import type { Clock } from '../../base/ports.ts'
 import { measureState } from './walk.ts'
 
 const LOOK_MS = 200

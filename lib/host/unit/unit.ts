@@ -1,4 +1,4 @@
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** One home as a service of its own. */
 export interface UnitOf {
@@ -37,7 +37,7 @@ export function unitFiles(unit: UnitOf): readonly UnitFile[] {
 }
 
 /** Name of the service file of a home. */
-export function serviceFile(name: string): string {
+function serviceFile(name: string): string {
   return `ota-node@${name}.service`
 }
 

@@ -1,5 +1,6 @@
 import { parentPort, Worker, workerData } from 'node:worker_threads'
-import { assert, OtaError } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** What the thread says: as often as it likes how far it is, and once what came of it. */
 type Said<W, T> =

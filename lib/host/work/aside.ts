@@ -1,7 +1,12 @@
 import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
-import { assert, copy, MIB, OtaError, type Bytes, type Disk } from '../../base/index.ts'
-import { workHere, type Pack, type TreeWork } from '../../artifact/index.ts'
+import { assert } from '../../base/assert.ts'
+import { copy, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { MIB } from '../../base/units.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import { workHere, type TreeWork } from '../../artifact/work.ts'
 import type { Ask, Fault, Job, OwnerWord, PackFound, ThreadWord } from './words.ts'
 
 /** Trees up to here are done before a thread has started. */

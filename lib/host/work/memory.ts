@@ -1,5 +1,5 @@
 import { totalmem } from 'node:os'
-import { GIB } from '../../base/index.ts'
+import { GIB } from '../../base/units.ts'
 
 /** Bits of the decoder window that every machine grants (16 MiB), and of the largest (128 MiB). */
 const usual = 24

@@ -1,13 +1,12 @@
 import { constants, setPriority } from 'node:os'
 import { parentPort, workerData } from 'node:worker_threads'
-import { assert, copy, isOtaError, type Bytes } from '../../base/index.ts'
-import {
-  packBytesHere,
-  packTree,
-  unpackPatch,
-  unpackTree,
-  type Pack
-} from '../../artifact/index.ts'
+import { assert } from '../../base/assert.ts'
+import { copy, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { packBytesHere } from '../../artifact/encoder.ts'
+import { packTree, type Pack } from '../../artifact/pack.ts'
+import { unpackPatch } from '../../artifact/unpack-patch.ts'
+import { unpackTree } from '../../artifact/unpack.ts'
 import { aloneDisk } from '../alone.ts'
 import type { Ask, Fault, Job, OwnerWord, ThreadWord } from './words.ts'
 

@@ -1,5 +1,9 @@
-import type { Bytes, Code, Facts } from '../../base/index.ts'
-import type { Pack, PatchOptions, UnpackOptions } from '../../artifact/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Facts } from '../../base/errors.ts'
+import type { Pack } from '../../artifact/pack.ts'
+import type { PatchOptions } from '../../artifact/unpack-patch.ts'
+import type { UnpackOptions } from '../../artifact/unpack.ts'
 
 /** What a thread is started for. */
 export type Job =

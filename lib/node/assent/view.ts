@@ -1,7 +1,9 @@
-import { toHex, type Bytes } from '../../base/index.ts'
-import { endorserOf } from '../../records/index.ts'
-import { endorsedNow, votesNow, type Moment } from '../../rollout/index.ts'
-import { releaseOf } from '../../trust/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { endorserOf } from '../../records/authority/assent.ts'
+import { endorsedNow } from '../../rollout/assent/endorsed.ts'
+import { votesNow } from '../../rollout/assent/votes.ts'
+import type { Moment } from '../../rollout/decide/against.ts'
+import { releaseOf } from '../../trust/belief/settle.ts'
 import type { AssentView } from '../views.ts'
 
 /** What others than the signers say of a release: shadows, votes, and the key it names. */

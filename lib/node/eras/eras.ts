@@ -1,19 +1,13 @@
-import { HOUR, type Clock, type Code } from '../../base/index.ts'
-import {
-  backingOf,
-  dateText,
-  eraBitsOf,
-  erasOf,
-  heardFrom,
-  isClockOff,
-  shareOf,
-  stepEras,
-  unheard,
-  type EraFacts,
-  type EraMemory,
-  type EraPlan,
-  type EraState
-} from '../../rollout/index.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Clock } from '../../base/ports.ts'
+import { HOUR } from '../../base/units.ts'
+import { isClockOff } from '../../rollout/decide/against.ts'
+import type { EraFacts } from '../../rollout/decide/input.ts'
+import { heardFrom, shareOf } from '../../rollout/eras/share.ts'
+import { unheard } from '../../rollout/eras/signal.ts'
+import { stepEras, type EraMemory, type EraState } from '../../rollout/eras/step.ts'
+import { dateText, erasOf, type EraPlan } from '../../rollout/eras/table.ts'
+import { backingOf, eraBitsOf } from '../../rollout/eras/word.ts'
 import type { Guarded } from '../guards.ts'
 import type { Hands } from '../hands.ts'
 import type { NodeParts } from '../ports.ts'

@@ -1,5 +1,5 @@
-import { OtaError } from '../../base/index.ts'
-import type { State } from '../../cutover/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { State } from '../../cutover/state.ts'
 
 /** What eras need of the machine. */
 export interface EraPorts {

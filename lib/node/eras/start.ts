@@ -1,5 +1,7 @@
-import { erasOf, noEras, stepEras, unheard, type EraMemory } from '../../rollout/index.ts'
-import type { Believed } from '../../trust/index.ts'
+import { unheard } from '../../rollout/eras/signal.ts'
+import { noEras, stepEras, type EraMemory } from '../../rollout/eras/step.ts'
+import { erasOf } from '../../rollout/eras/table.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
 import type { EraPorts } from './ports.ts'
 
 /** Under this note of the journal a node keeps what has begun. */

@@ -1,4 +1,6 @@
-import { MINUTE, type Clock, type Code } from '../../base/index.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Clock } from '../../base/ports.ts'
+import { MINUTE } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
 import type { NodeParts } from '../ports.ts'
 

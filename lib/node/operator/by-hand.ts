@@ -1,4 +1,4 @@
-import { OtaError } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
 import type { RollbackHow, WentBack } from '../answers.ts'
 import { refuseParked } from '../eras/ports.ts'
 import type { Hands } from '../hands.ts'

@@ -1,4 +1,4 @@
-import { OtaError, type Facts } from '../../base/index.ts'
+import { OtaError, type Facts } from '../../base/errors.ts'
 import type { Hands } from '../hands.ts'
 import type { NodeParts } from '../ports.ts'
 import type { Queue } from '../queue.ts'

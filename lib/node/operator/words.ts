@@ -1,7 +1,9 @@
-import { OtaError, type Bytes } from '../../base/index.ts'
-import type { State } from '../../cutover/index.ts'
-import type { Wishes } from '../../rollout/index.ts'
-import { fromName, toName, toShortName, type Believed } from '../../trust/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { State } from '../../cutover/state.ts'
+import type { Wishes } from '../../rollout/decide/operator.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { fromName, toName, toShortName } from '../../trust/names.ts'
 import type { NodeOptions } from '../ports.ts'
 
 /** What an operator said and did not take back: a note of the journal, so it outlives restarts. */

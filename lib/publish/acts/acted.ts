@@ -1,5 +1,6 @@
-import { OtaError, fromText, toText, type Bytes } from '../../base/index.ts'
-import { fromName, toName } from '../../trust/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { fromName, toName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
 /** One thing a key said alone, as the file beside it remembers. */

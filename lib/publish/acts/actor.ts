@@ -1,8 +1,11 @@
-import { OtaError, equal } from '../../base/index.ts'
-import type { RoleName, Trust } from '../../records/index.ts'
-import { membersOf } from '../../trust/index.ts'
+import { equal } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import { membersOf } from '../../trust/belief/quorum.ts'
 import type { Desk } from '../desk.ts'
-import { listKeys, type KeyInfo } from '../papers/keyfile.ts'
+import type { KeyInfo } from '../papers/key-codec.ts'
+import { listKeys } from '../papers/keyfile.ts'
 
 const DEEDS: Readonly<Partial<Record<RoleName, string>>> = {
   brake: 'brake',

@@ -1,7 +1,11 @@
-import { OtaError, alloc, equal, type Bytes } from '../../base/index.ts'
-import { packBytesHere, packTree } from '../../artifact/index.ts'
-import type { Artifact, EvidenceDraft } from '../../records/index.ts'
-import { toName, toShortName, type KnownRelease } from '../../trust/index.ts'
+import { alloc, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { packBytesHere } from '../../artifact/encoder.ts'
+import { packTree } from '../../artifact/pack.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { toName, toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
 /** A builder's own build beside what was released. */

@@ -1,6 +1,8 @@
-import { DAY, SECOND, alloc } from '../../base/index.ts'
-import type { EvidenceDraft } from '../../records/index.ts'
-import { authorityDigest, type Believed } from '../../trust/index.ts'
+import { alloc } from '../../base/bytes.ts'
+import { DAY, SECOND } from '../../base/units.ts'
+import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { authorityDigest } from '../../trust/views/digest.ts'
 import { currentTrust } from '../drafts/control.ts'
 
 /**

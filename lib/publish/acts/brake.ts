@@ -1,16 +1,11 @@
-import {
-  DAY,
-  HOUR,
-  MINUTE,
-  OtaError,
-  SECOND,
-  alloc,
-  equal,
-  fromText,
-  type Bytes
-} from '../../base/index.ts'
-import type { Brake, EvidenceDraft } from '../../records/index.ts'
-import { resumeNumber, toShortName, type Believed, type KnownRelease } from '../../trust/index.ts'
+import { alloc, equal, fromText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import type { Brake, EvidenceDraft } from '../../records/evidence/evidence.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { toShortName } from '../../trust/names.ts'
+import { resumeNumber } from '../../trust/views/permission.ts'
 import type { Acted } from './acted.ts'
 
 /** What a note carries at most, in bytes. */

@@ -1,12 +1,12 @@
-import { equal, OtaError, SECOND, type Bytes } from '../../base/index.ts'
-import {
-  encodeEvidence,
-  endorserOf,
-  sealEvidence,
-  type Endorser,
-  type Evidence
-} from '../../records/index.ts'
-import { toShortName, verifyEvidence, type KnownRelease } from '../../trust/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { SECOND } from '../../base/units.ts'
+import { endorserOf, type Endorser } from '../../records/authority/assent.ts'
+import { encodeEvidence, sealEvidence } from '../../records/evidence/envelope.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { toShortName } from '../../trust/names.ts'
+import { verifyEvidence } from '../../trust/sign.ts'
 
 export interface EndorseWish {
   /** False: takes back what was said before. */

@@ -1,11 +1,14 @@
-import { SECOND, equal, type Bytes } from '../../base/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { SECOND } from '../../base/units.ts'
 import {
   encodeEvidence,
   sealEvidence,
-  type Evidence,
   type UnsignedEvidence
-} from '../../records/index.ts'
-import { evidenceId, type Believed, type KnownRelease } from '../../trust/index.ts'
+} from '../../records/evidence/envelope.ts'
+import type { Evidence } from '../../records/evidence/evidence.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { evidenceId } from '../../trust/ids.ts'
 import type { Desk } from '../desk.ts'
 import type { SigningKey } from '../papers/keyfile.ts'
 import { nextSeq, noteActed, readActed, takeBeaconSeq } from './acted.ts'

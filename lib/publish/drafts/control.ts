@@ -1,14 +1,11 @@
-import { OtaError, equal, toHex, type Bytes } from '../../base/index.ts'
-import type { Control, Floor, Head } from '../../records/index.ts'
-import {
-  isLifted,
-  refusals,
-  resumeNumber,
-  toShortName,
-  type Believed,
-  type KnownRelease,
-  type KnownTrust
-} from '../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Control } from '../../records/authority/control.ts'
+import type { Floor, Head } from '../../records/authority/head.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease, KnownTrust } from '../../trust/belief/known.ts'
+import { toShortName } from '../../trust/names.ts'
+import { isLifted, refusals, resumeNumber } from '../../trust/views/permission.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 
 export interface ControlOptions {

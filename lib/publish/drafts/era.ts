@@ -1,7 +1,9 @@
-import { DAY, HOUR, OtaError, PPM } from '../../base/index.ts'
-import type { Era } from '../../records/index.ts'
-import { erasOf, type EraDate, type EraPlan, type Readiness } from '../../rollout/index.ts'
-import type { Believed } from '../../trust/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import { DAY, HOUR, PPM } from '../../base/units.ts'
+import type { Era } from '../../records/authority/era.ts'
+import type { Readiness } from '../../rollout/eras/share.ts'
+import { erasOf, type EraDate, type EraPlan } from '../../rollout/eras/table.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 import { currentTrust, headOf } from './control.ts'
 

@@ -1,12 +1,10 @@
-import { DAY, OtaError, toHex, type Bytes } from '../../base/index.ts'
-import {
-  ROLE,
-  wireVersions,
-  type Card,
-  type Member,
-  type Role,
-  type Trust
-} from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { DAY } from '../../base/units.ts'
+import { ROLE, type Member, type Role } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import { wireVersions } from '../../records/frames/standing.ts'
+import type { Card } from '../../records/people.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 
 /** Somebody who builds from source and attests what came of it. */

@@ -1,30 +1,20 @@
-import {
-  OtaError,
-  alloc,
-  concat,
-  fromText,
-  membershipBytesMax,
-  toText,
-  type Bytes,
-  type Disk
-} from '../../base/index.ts'
+import { alloc, concat, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { membershipBytesMax } from '../../base/limits.ts'
+import type { Disk } from '../../base/ports.ts'
 import {
   decodeInvite,
-  decodeInviteFile,
   encodeCertificate,
   encodeInvite,
-  encodeInviteFile,
   type Invite,
   type Label
-} from '../../records/index.ts'
-import {
-  fromName,
-  hasKey,
-  keyPairFromSeed,
-  toName,
-  wipe,
-  type Believed
-} from '../../trust/index.ts'
+} from '../../records/authority/membership.ts'
+import { decodeInviteFile, encodeInviteFile } from '../../records/people.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { hasKey } from '../../trust/belief/quorum.ts'
+import { keyPairFromSeed } from '../../trust/keys.ts'
+import { fromName, toName } from '../../trust/names.ts'
+import { wipe } from '../../trust/secretbox.ts'
 import { currentTrust } from './control.ts'
 import type { Desk } from '../desk.ts'
 import type { SigningKey } from '../papers/keyfile.ts'

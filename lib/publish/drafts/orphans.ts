@@ -1,26 +1,16 @@
-import { OtaError, equal, toHex, type Bytes } from '../../base/index.ts'
-import {
-  decodeEntry,
-  encodeStatement,
-  normaliseEntries,
-  type Entry,
-  type Member,
-  type Trust
-} from '../../records/index.ts'
-import {
-  admittedReleases,
-  countSigners,
-  isMet,
-  isNewestEra,
-  membersOf,
-  refusals,
-  toName,
-  toShortName,
-  type Believed,
-  type Count,
-  type KnownEra,
-  type KnownRelease
-} from '../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { decodeEntry, normaliseEntries } from '../../records/authority/entries.ts'
+import type { Member } from '../../records/authority/roles.ts'
+import { encodeStatement, type Entry } from '../../records/authority/statement.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownEra, KnownRelease } from '../../trust/belief/known.ts'
+import { admittedReleases } from '../../trust/belief/order.ts'
+import { countSigners, isMet, membersOf, type Count } from '../../trust/belief/quorum.ts'
+import { toName, toShortName } from '../../trust/names.ts'
+import { isNewestEra } from '../../trust/views/digest.ts'
+import { refusals } from '../../trust/views/permission.ts'
 
 /** A signature on a release that is held here, to count under the trust that comes. */
 export interface ReleaseAnswer {

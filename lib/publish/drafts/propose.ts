@@ -1,13 +1,16 @@
-import { OtaError, equal, toHex, type Bytes } from '../../base/index.ts'
-import type { Floor, OtaJson, Policy, Release, Source } from '../../records/index.ts'
-import {
-  admittedReleases,
-  membersOf,
-  toShortName,
-  type Believed,
-  type KnownRelease
-} from '../../trust/index.ts'
-import { checkPolicy, offerFor } from '../../rollout/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Floor } from '../../records/authority/head.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import type { Release, Source } from '../../records/authority/release.ts'
+import type { OtaJson } from '../../records/ota-json/types.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { admittedReleases } from '../../trust/belief/order.ts'
+import { membersOf } from '../../trust/belief/quorum.ts'
+import { toShortName } from '../../trust/names.ts'
+import { offerFor } from '../../rollout/decide/offer.ts'
+import { checkPolicy } from '../../rollout/plan/policy.ts'
 import { currentTrust, headOf } from './control.ts'
 import type { PackFile } from '../pack.ts'
 import { draftOf, type Draft } from '../papers/request.ts'

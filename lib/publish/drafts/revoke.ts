@@ -1,5 +1,7 @@
-import { OtaError, equal, type Bytes } from '../../base/index.ts'
-import { toShortName, type Believed } from '../../trust/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { toShortName } from '../../trust/names.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 import { currentTrust, headOf } from './control.ts'
 

@@ -1,14 +1,10 @@
-import { OtaError, toHex, type Bytes } from '../../base/index.ts'
-import {
-  ROLE,
-  wireVersions,
-  type Card,
-  type Member,
-  type Role,
-  type RoleName,
-  type Trust
-} from '../../records/index.ts'
-import type { Believed } from '../../trust/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
+import { wireVersions } from '../../records/frames/standing.ts'
+import type { Card } from '../../records/people.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
 import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawerOf, memberOf } from './found.ts'
 import { draftOf, type Draft } from '../papers/request.ts'

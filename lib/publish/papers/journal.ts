@@ -1,6 +1,7 @@
-import { OtaError, fromText, toText, type Bytes } from '../../base/index.ts'
-import type { Body } from '../../records/index.ts'
-import { toName, toShortName } from '../../trust/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Body } from '../../records/authority/statement.ts'
+import { toName, toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
 /** What a signer may sign once only, as one text: a place in the order, or a trust version. */

@@ -1,12 +1,9 @@
-import { OtaError, copy, fromText, type Bytes } from '../../base/index.ts'
-import { Reader, Writer } from '../../records/index.ts'
-import {
-  boxCostMax,
-  boxNonceBytes,
-  boxSaltBytes,
-  isKey,
-  type BoxOptions
-} from '../../trust/index.ts'
+import { copy, fromText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { Reader } from '../../records/codec/reader.ts'
+import { Writer } from '../../records/codec/writer.ts'
+import { isKey } from '../../trust/keys.ts'
+import { boxCostMax, boxNonceBytes, boxSaltBytes, type BoxOptions } from '../../trust/secretbox.ts'
 
 /** The public half of a key file. */
 export interface KeyInfo {

@@ -1,18 +1,15 @@
-import { OtaError, alloc, concat, copy, equal, type Bytes } from '../../base/index.ts'
+import { alloc, concat, copy, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { buildAnchor } from '../../trust/draw.ts'
+import { isKey, keyPairFromSeed, sign, verify, type KeyPair } from '../../trust/keys.ts'
 import {
   boxCost,
   boxNonceBytes,
   boxSaltBytes,
-  buildAnchor,
-  isKey,
-  keyPairFromSeed,
   openSecret,
   sealSecret,
-  sign,
-  verify,
-  wipe,
-  type KeyPair
-} from '../../trust/index.ts'
+  wipe
+} from '../../trust/secretbox.ts'
 import type { Desk } from '../desk.ts'
 import { cardOf } from './card.ts'
 import { checkLabel, decodeKeyFile, encodePublic, type KeyFile, type KeyInfo } from './key-codec.ts'

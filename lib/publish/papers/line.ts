@@ -1,5 +1,7 @@
-import { OtaError, fromText, toText, type Bytes, type Disk } from '../../base/index.ts'
-import { fromLongName, toName } from '../../trust/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { fromLongName, toName } from '../../trust/names.ts'
 
 /** A request with a trust of 60 KiB, as text, and room for a line end. */
 const LINE_BYTES_MAX = 128 * 1024

@@ -1,25 +1,21 @@
-import { OtaError, equal, fromText, unreachable, type Bytes, type Disk } from '../../base/index.ts'
+import { unreachable } from '../../base/assert.ts'
+import { equal, fromText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { decodeBody, encodeBody, type KnownBody } from '../../records/authority/body.ts'
+import { decodeEntry } from '../../records/authority/entries.ts'
+import { ROLE } from '../../records/authority/roles.ts'
 import {
-  ROLE,
-  decodeAnswer,
-  decodeBody,
-  decodeEntry,
-  decodeRequest,
-  encodeBody,
   encodeCanonical,
-  encodeRequest,
   type Body,
   type Entry,
-  type KnownBody,
   type Statement
-} from '../../records/index.ts'
-import {
-  networkOfFirst,
-  statementId,
-  toShortName,
-  verify,
-  type KnownRelease
-} from '../../trust/index.ts'
+} from '../../records/authority/statement.ts'
+import { decodeAnswer, decodeRequest, encodeRequest } from '../../records/people.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { networkOfFirst, statementId } from '../../trust/ids.ts'
+import { verify } from '../../trust/keys.ts'
+import { toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 import type { ReleaseAnswer } from '../drafts/orphans.ts'
 import { readLineFile } from './line.ts'

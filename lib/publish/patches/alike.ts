@@ -1,5 +1,9 @@
-import { KIB, MIB, toHex, type Bytes, type Disk } from '../../base/index.ts'
-import type { BaseCost, TreeAt, TreeEntry } from '../../artifact/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import type { Disk } from '../../base/ports.ts'
+import { KIB, MIB } from '../../base/units.ts'
+import type { TreeEntry } from '../../artifact/manifest.ts'
+import type { BaseCost } from '../../artifact/patch/core.ts'
+import type { TreeAt } from '../../artifact/patch/make.ts'
 import type { Lint } from '../lint.ts'
 
 /** From this share of the chunks on, in per cent, a patch is of no use. */

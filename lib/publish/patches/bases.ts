@@ -1,12 +1,11 @@
-import { OtaError, equal, toHex, type Bytes } from '../../base/index.ts'
-import { basesMax } from '../../artifact/index.ts'
-import type { Artifact } from '../../records/index.ts'
-import {
-  admittedReleases,
-  toShortName,
-  type Believed,
-  type KnownRelease
-} from '../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { basesMax } from '../../artifact/patch/core.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { admittedReleases } from '../../trust/belief/order.ts'
+import { toShortName } from '../../trust/names.ts'
 
 /** Patches from releases before these are rarely wanted and cost as much to make. */
 const BASES_USUAL = 3

@@ -1,7 +1,9 @@
-import { fromText, isOtaError, toText, type Bytes } from '../../base/index.ts'
-import { decodeIndex, readBlockFile, type BlockFile, type IndexItem } from '../../artifact/index.ts'
-import type { CoreRef } from '../../records/index.ts'
-import { toName } from '../../trust/index.ts'
+import { fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { readBlockFile, type BlockFile } from '../../artifact/block-file.ts'
+import { decodeIndex, type IndexItem } from '../../artifact/patch/core-index.ts'
+import type { CoreRef } from '../../records/authority/release.ts'
+import { toName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
 /** Patch cores of one platform of which something is kept. */

@@ -1,6 +1,7 @@
-import { equal, type Bytes } from '../../base/index.ts'
-import type { Artifact } from '../../records/index.ts'
-import type { Believed, KnownRelease } from '../../trust/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import type { Artifact } from '../../records/authority/release.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
 import type { Desk } from '../desk.ts'
 import { knownIndex } from './cache.ts'
 

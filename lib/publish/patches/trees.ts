@@ -1,7 +1,11 @@
-import { equal, isOtaError, type Disk } from '../../base/index.ts'
-import { encodeManifest, scanTree, treeDigest, type TreeAt } from '../../artifact/index.ts'
-import type { Store } from '../../feed/index.ts'
-import type { Artifact } from '../../records/index.ts'
+import { equal } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import type { Disk } from '../../base/ports.ts'
+import { encodeManifest, treeDigest } from '../../artifact/manifest.ts'
+import type { TreeAt } from '../../artifact/patch/make.ts'
+import { scanTree } from '../../artifact/scan.ts'
+import type { Store } from '../../feed/store.ts'
+import type { Artifact } from '../../records/authority/release.ts'
 import type { Desk } from '../desk.ts'
 import { knownFolder } from '../pack.ts'
 import type { Base } from './bases.ts'
@@ -92,7 +96,7 @@ class Shelf {
     if (this.#store !== null) return this.#store
     const { clock, dice, disk, places } = this.#desk
     // Every command that needs no earlier tree is spared the loading of hypercore.
-    const { Store: Opened } = await import('../../feed/index.ts')
+    const { Store: Opened } = await import('../../feed/store.ts')
     const store = new Opened(clock, dice, noLog, { disk, folder: places.store })
     try {
       await store.ready()

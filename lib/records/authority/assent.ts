@@ -1,17 +1,8 @@
-import { isOtaError, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  key,
-  ppm,
-  refine,
-  struct,
-  text,
-  within,
-  uint,
-  type Codec,
-  type Ext
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
+import type { Ext } from '../codec/lists.ts'
+import { key, ppm, text, within, uint } from '../codec/values.ts'
 import { policyTags } from './body.ts'
 
 /** What a vote needs beside the shares that the policy names (`others.votes…`). */

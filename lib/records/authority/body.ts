@@ -1,12 +1,15 @@
-import { equal, isZero, OtaError, unreachable, type Bytes } from '../../base/index.ts'
-import { isCritical, type Ext } from '../codec/index.ts'
+import { unreachable } from '../../base/assert.ts'
+import { equal, isZero, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { isCritical, type Ext } from '../codec/lists.ts'
 import { decodeControl, encodeControl } from './control.ts'
 import { decodeEra, encodeEra } from './era.ts'
 import type { Head } from './head.ts'
 import { decodeRelease, encodeRelease } from './release.ts'
 import { decodeRevoke, encodeRevoke } from './revoke.ts'
 import { STATEMENT, type Body, type Statement } from './statement.ts'
-import { decodeTrust, encodeTrust, ROLE, type Trust } from './trust.ts'
+import { ROLE } from './roles.ts'
+import { decodeTrust, encodeTrust, type Trust } from './trust.ts'
 
 /** A body that this version knows. */
 export type KnownBody = Exclude<Body, { readonly tag: 'unknown' }>

@@ -1,21 +1,8 @@
-import { authorityBytesMax, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  ext,
-  id,
-  key,
-  list,
-  note,
-  oneOf,
-  refine,
-  struct,
-  u32,
-  uint,
-  type Codec,
-  type Ext,
-  type Fail
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { authorityBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
+import { ext, list, type Ext } from '../codec/lists.ts'
+import { id, key, note, oneOf, u32, uint } from '../codec/values.ts'
 import { floor, head, type Floor, type Head } from './head.ts'
 
 /** Pause, resume, abort or widen of one release, signed by a quorum of role `release`. */

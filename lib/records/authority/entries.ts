@@ -1,5 +1,5 @@
-import { compare, concat, type Bytes } from '../../base/index.ts'
-import { encodeWhole, decodeWhole } from '../codec/index.ts'
+import { compare, concat, type Bytes } from '../../base/bytes.ts'
+import { encodeWhole, decodeWhole } from '../codec/codec.ts'
 import { entry as entryCodec, type Entry, type Signature } from './statement.ts'
 
 /** Ed25519, the one algorithm of version 1. */

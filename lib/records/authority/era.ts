@@ -1,23 +1,9 @@
-import { authorityBytesMax, HOUR, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  ext,
-  ms,
-  name,
-  oneOf,
-  ppm,
-  refine,
-  struct,
-  text,
-  u32,
-  u8,
-  uint,
-  within,
-  type Codec,
-  type Ext,
-  type Fail
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { authorityBytesMax } from '../../base/limits.ts'
+import { HOUR } from '../../base/units.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
+import { ext, type Ext } from '../codec/lists.ts'
+import { ms, name, oneOf, ppm, text, u32, u8, uint, within } from '../codec/values.ts'
 import { head, type Head } from './head.ts'
 
 /** Announcement, date or cancellation of an era. */

@@ -1,5 +1,7 @@
-import { unreachable, type Bytes } from '../../base/index.ts'
-import { id, ms, struct, uint, within, type Codec } from '../codec/index.ts'
+import { unreachable } from '../../base/assert.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { struct, type Codec } from '../codec/codec.ts'
+import { id, ms, uint, within } from '../codec/values.ts'
 
 /** What types 2 to 5 begin with: the trust they name and when they were issued. */
 export interface Head {

@@ -1,26 +1,19 @@
-import { concat, copy, equal, membershipBytesMax, OtaError, type Bytes } from '../../base/index.ts'
+import { concat, copy, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { membershipBytesMax } from '../../base/limits.ts'
 import {
   decodeWhole,
   encodeWhole,
-  ext,
-  fixed,
-  key,
-  list,
-  ms,
-  name,
-  Reader,
   refine,
   struct,
   tagged,
-  text,
-  u16,
-  u8,
-  within,
   checkSize,
   type Codec,
-  type Ext,
   type Fail
-} from '../codec/index.ts'
+} from '../codec/codec.ts'
+import { ext, list, type Ext } from '../codec/lists.ts'
+import { Reader } from '../codec/reader.ts'
+import { fixed, key, ms, name, text, u16, u8, within } from '../codec/values.ts'
 
 /** Domain tags of the two records; their first byte is 0x75, as of no evidence. */
 const INVITE_TAG = 'upswell/invite/1'

@@ -1,30 +1,21 @@
-import { releaseBytesMax, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { releaseBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, refine, remembered, struct, type Codec } from '../codec/codec.ts'
+import { ext, inOrder, list, opt, times, type Ext } from '../codec/lists.ts'
 import {
-  decodeWhole,
-  encodeWhole,
-  ext,
   id,
-  inOrder,
-  list,
   ms,
   name,
   note,
   oneOf,
-  opt,
   ppm,
-  refine,
-  remembered,
-  struct,
   text,
-  times,
   u16,
   u32,
   u8,
   uint,
-  within,
-  type Codec,
-  type Ext
-} from '../codec/index.ts'
+  within
+} from '../codec/values.ts'
 
 /**
  * One entry of the signed plan. Shares in ppm, times in ms, quotas and reporter counts in nodes.

@@ -1,25 +1,8 @@
-import { releaseBytesMax, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  ext,
-  id,
-  key,
-  list,
-  name,
-  note,
-  oneOf,
-  opt,
-  refine,
-  struct,
-  text,
-  u32,
-  uint,
-  within,
-  type Codec,
-  type Ext,
-  type Fail
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { releaseBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
+import { ext, list, opt, type Ext } from '../codec/lists.ts'
+import { id, key, name, note, oneOf, text, u32, uint, within } from '../codec/values.ts'
 import { floor, head, type Floor, type Head } from './head.ts'
 import { policy, type Policy } from './policy.ts'
 

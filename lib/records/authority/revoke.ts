@@ -1,15 +1,8 @@
-import { authorityBytesMax, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  ext,
-  key,
-  list,
-  struct,
-  u16,
-  type Codec,
-  type Ext
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { authorityBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { ext, list, type Ext } from '../codec/lists.ts'
+import { key, u16 } from '../codec/values.ts'
 import { head, type Head } from './head.ts'
 
 /** Ends an invite, or some of its slots; signed by one enrol key. */

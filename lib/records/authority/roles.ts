@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /**
  * Role numbers as they lie in a trust document. Unknown numbers ≥ 128 are ignored, below are

@@ -1,27 +1,18 @@
+import { copy, type Bytes } from '../../base/bytes.ts'
 import {
   authorityBytesMax,
-  copy,
   entryBytesMax,
   releaseBytesMax,
   statementBytesMax,
   statementEntriesMax,
   trustBytesMax,
-  trustEntriesMax,
-  type Bytes
-} from '../../base/index.ts'
-import {
-  blob,
-  checkSize,
-  encodeWhole,
-  fixed,
-  inOrder,
-  readWhole,
-  struct,
-  u8,
-  type Codec,
-  type Reader,
-  Writer
-} from '../codec/index.ts'
+  trustEntriesMax
+} from '../../base/limits.ts'
+import { checkSize, encodeWhole, readWhole, struct, type Codec } from '../codec/codec.ts'
+import { inOrder } from '../codec/lists.ts'
+import type { Reader } from '../codec/reader.ts'
+import { blob, fixed, u8 } from '../codec/values.ts'
+import { Writer } from '../codec/writer.ts'
 import type { Control } from './control.ts'
 import type { Era } from './era.ts'
 import type { Release } from './release.ts'

@@ -1,5 +1,7 @@
-import type { Bytes } from '../../base/index.ts'
-import { encodeWhole, list, refine, text, type Codec, type Ext } from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { encodeWhole, refine, type Codec } from '../codec/codec.ts'
+import { list, type Ext } from '../codec/lists.ts'
+import { text } from '../codec/values.ts'
 import { readTerm, type Term } from './assent.ts'
 import { policyTags } from './body.ts'
 

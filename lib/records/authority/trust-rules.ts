@@ -1,5 +1,5 @@
-import { toHex } from '../../base/index.ts'
-import type { Fail } from '../codec/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Fail } from '../codec/codec.ts'
 import { ROLE, type Role } from './roles.ts'
 import type { Trust } from './trust.ts'
 

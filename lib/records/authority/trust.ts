@@ -1,27 +1,11 @@
-import { trustBytesMax, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  ext,
-  id,
-  key,
-  list,
-  ms,
-  name,
-  oneOf,
-  refine,
-  struct,
-  text,
-  u32,
-  u8,
-  uint,
-  type Codec,
-  type Ext
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { trustBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
+import { ext, list, type Ext } from '../codec/lists.ts'
+import { id, key, ms, name, oneOf, text, u32, u8, uint } from '../codec/values.ts'
 import { ROLE, type Member, type Role } from './roles.ts'
 import { checkTrust } from './trust-rules.ts'
 
-export { ROLE, type Member, type Role, type RoleName } from './roles.ts'
 
 export interface Trust {
   readonly name: string

@@ -1,4 +1,6 @@
-import { equal, OtaError, type Bytes, type Code } from '../../base/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { OtaError } from '../../base/errors.ts'
 import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'
 

@@ -1,5 +1,7 @@
 import c from 'compact-encoding'
-import { OtaError, type Bytes, type Code } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** High half of the first number above 2^53 − 1. */
 const highMax = 0x200000

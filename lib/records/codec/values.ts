@@ -1,4 +1,6 @@
-import { equal, fromText, PPM, toText, type Bytes, type Code } from '../../base/index.ts'
+import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { PPM } from '../../base/units.ts'
 import { refine, type Codec } from './codec.ts'
 import type { Reader } from './reader.ts'
 import type { Writer } from './writer.ts'

@@ -1,5 +1,7 @@
 import c from 'compact-encoding'
-import { alloc, copy, OtaError, type Bytes, type Code } from '../../base/index.ts'
+import { alloc, copy, type Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { OtaError } from '../../base/errors.ts'
 
 /** The largest number a record may hold: 2^53 − 1 (S24). */
 const uintMax = Number.MAX_SAFE_INTEGER

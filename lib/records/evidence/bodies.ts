@@ -1,8 +1,9 @@
-import { evidenceBodyBytesMax, unreachable, type Bytes } from '../../base/index.ts'
+import { unreachable } from '../../base/assert.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { evidenceBodyBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
 import {
   bool,
-  decodeWhole,
-  encodeWhole,
   fixed,
   i16,
   i8,
@@ -10,16 +11,12 @@ import {
   key,
   note,
   oneOf,
-  refine,
-  struct,
   u16,
   u32,
   u8,
   uint,
-  within,
-  type Codec,
-  type Fail
-} from '../codec/index.ts'
+  within
+} from '../codec/values.ts'
 import type {
   Attest,
   Beacon,

@@ -1,22 +1,10 @@
-import {
-  concat,
-  equal,
-  evidenceBodyBytesMax,
-  evidenceBytesMax,
-  OtaError,
-  type Bytes
-} from '../../base/index.ts'
-import {
-  blob,
-  checkSize,
-  decodeWhole,
-  fixed,
-  Reader,
-  struct,
-  uint,
-  Writer,
-  type Codec
-} from '../codec/index.ts'
+import { concat, equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { evidenceBodyBytesMax, evidenceBytesMax } from '../../base/limits.ts'
+import { checkSize, decodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { Reader } from '../codec/reader.ts'
+import { blob, fixed, uint } from '../codec/values.ts'
+import { Writer } from '../codec/writer.ts'
 import { decodeEvidenceBody, encodeEvidenceBody } from './bodies.ts'
 import { EVIDENCE, type Evidence, type EvidenceDraft, type EvidenceName } from './evidence.ts'
 import { checkPlace } from './rules.ts'

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /** Wire numbers of evidence statements. */
 export const EVIDENCE = {

@@ -1,5 +1,5 @@
-import { equal, isZero } from '../../base/index.ts'
-import type { Fail } from '../codec/index.ts'
+import { equal, isZero } from '../../base/bytes.ts'
+import type { Fail } from '../codec/codec.ts'
 import type { EvidenceDraft } from './evidence.ts'
 
 /**

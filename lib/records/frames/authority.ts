@@ -1,5 +1,7 @@
-import type { Bytes } from '../../base/index.ts'
-import { decodeWhole, encodeWhole, id, inOrder, struct, u8, uint } from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { inOrder } from '../codec/lists.ts'
+import { id, u8, uint } from '../codec/values.ts'
 
 /** Statements named in one AUTH_IDS: a node keeps no more. */
 export const authIdsMax = 256

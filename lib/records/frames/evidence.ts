@@ -1,10 +1,8 @@
-import {
-  evidenceBytesMax,
-  frameBytesMax,
-  frameStatementsMax,
-  type Bytes
-} from '../../base/index.ts'
-import { blob, decodeWhole, encodeWhole, inOrder, struct } from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { evidenceBytesMax, frameBytesMax, frameStatementsMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { inOrder } from '../codec/lists.ts'
+import { blob } from '../codec/values.ts'
 import { setRef, sid, type SetRef } from './set-ref.ts'
 
 /** Short ids in one IHAVE or IWANT. */

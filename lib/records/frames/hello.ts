@@ -1,15 +1,6 @@
-import { concat, type Bytes } from '../../base/index.ts'
-import {
-  decodeWhole,
-  encodeWhole,
-  id,
-  name,
-  struct,
-  u32,
-  u8,
-  uint,
-  type Codec
-} from '../codec/index.ts'
+import { concat, type Bytes } from '../../base/bytes.ts'
+import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
+import { id, name, u32, u8, uint } from '../codec/values.ts'
 
 /** Bits of `roles` in HELLO. */
 export const HELLO_ROLE = { servesBytes: 1, catchingUp: 2, certified: 4, keepsKey: 8 } as const

@@ -2,20 +2,6 @@
  * The frames of the gossip channel: what each holds, its numbers and its limits. They know nothing
  * of connections, and what they carry stays foreign until `trust` or `crowd` has judged it.
  */
-export * from './authority.ts'
-export * from './evidence.ts'
-export {
-  decodeHello,
-  encodeHello,
-  HELLO_FEATURE,
-  HELLO_ROLE,
-  type Hello,
-  type Running
-} from './hello.ts'
-export * from './link.ts'
-export * from './set-ref.ts'
-export * from './standing.ts'
-export * from './walk.ts'
 
 /** Number of each message: the order in which they are added to the channel; append only. */
 export const FRAME = {

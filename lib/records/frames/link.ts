@@ -1,17 +1,8 @@
-import { membershipBytesMax, type Bytes } from '../../base/index.ts'
-import {
-  blob,
-  decodeWhole,
-  encodeWhole,
-  fixed,
-  inOrder,
-  key,
-  struct,
-  u16,
-  u8,
-  uint,
-  within
-} from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { membershipBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { inOrder } from '../codec/lists.ts'
+import { blob, fixed, key, u16, u8, uint, within } from '../codec/values.ts'
 
 /** Peer keys in one PX. */
 export const exchangeMax = 16

@@ -1,5 +1,6 @@
-import { fromHex, toHex, type Bytes } from '../../base/index.ts'
-import { fixed, struct, u8, uint, type Codec } from '../codec/index.ts'
+import { fromHex, toHex, type Bytes } from '../../base/bytes.ts'
+import { struct, type Codec } from '../codec/codec.ts'
+import { fixed, u8, uint } from '../codec/values.ts'
 
 /**
  * Names one live set of evidence. Stage sets (type 32 for enrol and outcome alike): `a` resume

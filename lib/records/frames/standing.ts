@@ -1,5 +1,6 @@
-import type { Bytes } from '../../base/index.ts'
-import { decodeWhole, encodeWhole, id } from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { decodeWhole, encodeWhole } from '../codec/codec.ts'
+import { id } from '../codec/values.ts'
 import { running, type Running } from './hello.ts'
 
 /**

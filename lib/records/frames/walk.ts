@@ -1,5 +1,8 @@
-import { frameBytesMax, type Bytes } from '../../base/index.ts'
-import { decodeWhole, encodeWhole, fixed, inOrder, struct, times, uint } from '../codec/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { frameBytesMax } from '../../base/limits.ts'
+import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
+import { inOrder, times } from '../codec/lists.ts'
+import { fixed, uint } from '../codec/values.ts'
 import { setRef, sid, type SetRef } from './set-ref.ts'
 
 /** Sets in one SUM. */

@@ -1,4 +1,5 @@
-import { GIB, MIB, type Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { GIB, MIB } from '../../base/units.ts'
 import { portVariable, readEnv, readHook, readStart } from './argv.ts'
 import { Field, namePattern, orEmpty } from './field.ts'
 import { parseJson } from './json.ts'

@@ -1,4 +1,7 @@
-import { fromText, OtaError, SECOND, showHidden } from '../../base/index.ts'
+import { fromText } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { showHidden } from '../../base/typed.ts'
+import { SECOND } from '../../base/units.ts'
 import type { Json } from './json.ts'
 
 /** What names in `ota.json` are made of, as in every record. */

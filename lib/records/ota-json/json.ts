@@ -1,15 +1,7 @@
-import {
-  encodingOf,
-  equal,
-  fromText,
-  notUtf8,
-  OtaError,
-  otaJsonBytesMax,
-  slipText,
-  toText,
-  type Bytes,
-  type Slip
-} from '../../base/index.ts'
+import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { otaJsonBytesMax } from '../../base/limits.ts'
+import { encodingOf, notUtf8, slipText, type Slip } from '../../base/typed.ts'
 import { mendJson } from './slips.ts'
 
 /** A JSON value; an object is a map, so that no key can be taken for something of its own. */

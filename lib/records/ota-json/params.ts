@@ -1,4 +1,4 @@
-import { fromText, type Bytes } from '../../base/index.ts'
+import { fromText, type Bytes } from '../../base/bytes.ts'
 import { Field, namePattern } from './field.ts'
 import { parseJson, type Json } from './json.ts'
 import type {

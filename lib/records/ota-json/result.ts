@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import { Field } from './field.ts'
 import { parseJson } from './json.ts'
 

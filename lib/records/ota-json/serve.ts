@@ -1,4 +1,4 @@
-import { unreachable } from '../../base/index.ts'
+import { unreachable } from '../../base/assert.ts'
 import { portVariable, readStart } from './argv.ts'
 import { namePattern, orEmpty, type Field } from './field.ts'
 import type { Handover, Listen, OtaJson, Probe } from './types.ts'

@@ -1,4 +1,4 @@
-import { mendCharacter, showCharacter } from '../../base/index.ts'
+import { mendCharacter, showCharacter } from '../../base/typed.ts'
 
 /** What people write where JSON has something else, and how to mend it; the first that fits. */
 const slips: readonly (readonly [is: RegExp, hint: string])[] = [

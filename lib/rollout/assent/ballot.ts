@@ -1,7 +1,12 @@
-import { fromText, OtaError, SECOND, toHex, type Bytes } from '../../base/index.ts'
-import { rolloutsOf, votesPerSlotMax, type PoolView } from '../../crowd/index.ts'
-import type { Evidence, EvidenceDraft, Vote } from '../../records/index.ts'
-import { toShortName, type Believed } from '../../trust/index.ts'
+import { fromText, toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import { SECOND } from '../../base/units.ts'
+import { votesPerSlotMax } from '../../crowd/panel/votes.ts'
+import type { PoolView } from '../../crowd/pool-view.ts'
+import { rolloutsOf } from '../../crowd/rollouts.ts'
+import type { Evidence, EvidenceDraft, Vote } from '../../records/evidence/evidence.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { toShortName } from '../../trust/names.ts'
 
 /** What an operator says to a release: yes, no, or heard and neither. */
 export type Choice = 'yes' | 'no' | 'abstain'

@@ -1,5 +1,7 @@
-import type { Endorsement, PoolView } from '../../crowd/index.ts'
-import { endorserOf, type Policy } from '../../records/index.ts'
+import type { Endorsement } from '../../crowd/acts/types.ts'
+import type { PoolView } from '../../crowd/pool-view.ts'
+import { endorserOf } from '../../records/authority/assent.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import type { Answer } from '../decide/against.ts'
 
 export interface EndorseSight {

@@ -1,14 +1,15 @@
-import { DAY, isOtaError, MINUTE } from '../../base/index.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { DAY, MINUTE } from '../../base/units.ts'
 import {
   ballotOf,
   ballotWeightMax,
   endorserOf,
   withAssent,
   type Ballot,
-  type Endorser,
-  type Policy
-} from '../../records/index.ts'
-import { fromName } from '../../trust/index.ts'
+  type Endorser
+} from '../../records/authority/assent.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { fromName } from '../../trust/names.ts'
 import {
   readCount,
   readDuration,

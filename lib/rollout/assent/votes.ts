@@ -1,6 +1,9 @@
-import { DAY, HOUR, MINUTE, PPM, unreachable } from '../../base/index.ts'
-import type { PoolView, Votes } from '../../crowd/index.ts'
-import { ballotOf, type Policy } from '../../records/index.ts'
+import { unreachable } from '../../base/assert.ts'
+import { DAY, HOUR, MINUTE, PPM } from '../../base/units.ts'
+import type { Votes } from '../../crowd/panel/votes.ts'
+import type { PoolView } from '../../crowd/pool-view.ts'
+import { ballotOf } from '../../records/authority/assent.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import type { Answer } from '../decide/against.ts'
 
 /** What is looked at to know how a vote stands. */

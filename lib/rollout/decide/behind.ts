@@ -1,5 +1,6 @@
-import { toHex } from '../../base/index.ts'
-import { toShortName, type KnownRelease } from '../../trust/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { toShortName } from '../../trust/names.ts'
 import { leastMs } from '../plan/policy.ts'
 import { forText } from './against.ts'
 import type { RolloutMemory, Run } from './memory.ts'

@@ -1,5 +1,5 @@
-import { equal } from '../../base/index.ts'
-import { jitterMs, undoMs } from '../../crowd/index.ts'
+import { equal } from '../../base/bytes.ts'
+import { jitterMs, undoMs } from '../../crowd/draws.ts'
 import { momentOf, undoes, type Scene } from '../stages/scene.ts'
 import type { Turn } from '../stages/turn.ts'
 import { isUnopposed } from './against.ts'

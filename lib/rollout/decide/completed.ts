@@ -1,6 +1,9 @@
-import { DAY, toHex, type Bytes } from '../../base/index.ts'
-import type { PoolView } from '../../crowd/index.ts'
-import { admittedReleases, type Believed, type KnownRelease } from '../../trust/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { DAY } from '../../base/units.ts'
+import type { PoolView } from '../../crowd/pool-view.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { admittedReleases } from '../../trust/belief/order.ts'
 import { leastMs } from '../plan/policy.ts'
 
 export interface Seen {

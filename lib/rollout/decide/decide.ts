@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import { rolloutsOf } from '../../crowd/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { rolloutsOf } from '../../crowd/rollouts.ts'
 import { takeCensus, takeEraWord } from '../say/census.ts'
 import { adopt, advance } from '../stages/advance.ts'
 import { goOnAfterAbsence } from '../stages/overlay.ts'

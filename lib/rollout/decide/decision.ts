@@ -1,6 +1,7 @@
-import type { Bytes, Code } from '../../base/index.ts'
-import type { Reading } from '../../crowd/index.ts'
-import type { EvidenceDraft } from '../../records/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Reading } from '../../crowd/sets/verdicts.ts'
+import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 
 /** What the node does next. */

@@ -1,5 +1,5 @@
-import { equal, type Bytes } from '../../base/index.ts'
-import { prefetchMs } from '../../crowd/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { prefetchMs } from '../../crowd/draws.ts'
 import type { Alarm, Scene } from '../stages/scene.ts'
 import type { Turn } from '../stages/turn.ts'
 import {

@@ -1,4 +1,4 @@
-import type { EvidenceDraft } from '../../records/index.ts'
+import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { ReleaseFacts } from './facts.ts'
 import type { DecideInput } from './input.ts'
 import type { EraWordMemory, RolloutMemory, Run } from './memory.ts'

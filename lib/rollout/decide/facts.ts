@@ -1,16 +1,11 @@
-import { equal, isOtaError, PPM, toHex, type Bytes } from '../../base/index.ts'
-import { rolloutsOf, type Rollout } from '../../crowd/index.ts'
-import {
-  admittedReleases,
-  compareOrder,
-  equalNumbers,
-  permission,
-  refusals,
-  widenedTo,
-  type Believed,
-  type KnownRelease,
-  type Permission
-} from '../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { PPM } from '../../base/units.ts'
+import { rolloutsOf, type Rollout } from '../../crowd/rollouts.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../trust/belief/known.ts'
+import { admittedReleases, compareOrder, equalNumbers } from '../../trust/belief/order.ts'
+import { permission, refusals, widenedTo, type Permission } from '../../trust/views/permission.ts'
 import { checkPolicy } from '../plan/policy.ts'
 
 /** What signers say of one release, admitted or short of its quorum. */

@@ -1,5 +1,5 @@
-import { equal } from '../../base/index.ts'
-import { jitterMs } from '../../crowd/index.ts'
+import { equal } from '../../base/bytes.ts'
+import { jitterMs } from '../../crowd/draws.ts'
 import { enrol } from '../say/own.ts'
 import { isJustBack, openedMs } from '../stages/back.ts'
 import { isInNoArm, mayRestartNow } from '../stages/restart.ts'

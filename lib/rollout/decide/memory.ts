@@ -1,5 +1,5 @@
-import type { Arm } from '../../crowd/index.ts'
-import type { Cause, Metric } from '../../records/index.ts'
+import type { Arm } from '../../crowd/bands.ts'
+import type { Cause, Metric } from '../../records/evidence/evidence.ts'
 import type { Quiet } from '../say/absence.ts'
 
 /** Where a rollout stands, as far as this node sees. */

@@ -1,5 +1,5 @@
-import type { Code } from '../../base/index.ts'
-import type { Artifact } from '../../records/index.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Artifact } from '../../records/authority/release.ts'
 
 /** What a release has for one platform. */
 export interface Offer {

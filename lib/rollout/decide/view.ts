@@ -1,5 +1,5 @@
-import { PPM } from '../../base/index.ts'
-import { toE } from '../../crowd/index.ts'
+import { PPM } from '../../base/units.ts'
+import { toE } from '../../crowd/kernel.ts'
 import { judge } from '../gate/judge.ts'
 import type { ReleaseFacts } from './facts.ts'
 import type { Alarm } from '../stages/scene.ts'

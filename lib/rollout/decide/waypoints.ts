@@ -1,6 +1,9 @@
-import { equal, type Bytes } from '../../base/index.ts'
-import type { Policy, Waypoint } from '../../records/index.ts'
-import { compareOrder, releaseOf, toShortName, type Believed } from '../../trust/index.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import type { Policy, Waypoint } from '../../records/authority/policy.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import { compareOrder } from '../../trust/belief/order.ts'
+import { releaseOf } from '../../trust/belief/settle.ts'
+import { toShortName } from '../../trust/names.ts'
 import type { Answer } from './against.ts'
 
 /** Where a node is, as its way to another release is judged. */

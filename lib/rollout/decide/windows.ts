@@ -1,5 +1,5 @@
-import { DAY, HOUR, MINUTE } from '../../base/index.ts'
-import type { Window } from '../../records/index.ts'
+import { DAY, HOUR, MINUTE } from '../../base/units.ts'
+import type { Window } from '../../records/authority/policy.ts'
 
 /**
  * What a time zone adds to universal time at a moment, in ms; null: there is no zone of that name.

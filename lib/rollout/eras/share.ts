@@ -1,5 +1,6 @@
-import { PPM } from '../../base/index.ts'
-import type { Member, Pool } from '../../crowd/index.ts'
+import { PPM } from '../../base/units.ts'
+import type { Pool } from '../../crowd/pool.ts'
+import type { Member } from '../../crowd/sets/census.ts'
 import type { EraPlan } from './table.ts'
 
 /** What one node said of the eras that its release supports. */

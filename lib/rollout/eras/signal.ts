@@ -1,4 +1,4 @@
-import { DAY, PPM } from '../../base/index.ts'
+import { DAY, PPM } from '../../base/units.ts'
 import type { EraPlan } from './table.ts'
 
 /** Bits 16 to 31 of a census: the era sixteen bits below is locked in, as that node sees it. */

@@ -1,6 +1,7 @@
-import { toHex } from '../../base/index.ts'
-import type { Era } from '../../records/index.ts'
-import type { Believed, KnownEra } from '../../trust/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Era } from '../../records/authority/era.ts'
+import type { Believed } from '../../trust/belief/believed.ts'
+import type { KnownEra } from '../../trust/belief/known.ts'
 
 /** When an era begins: unix ms, or a value of a counter that the app supplies. */
 export type EraDate =

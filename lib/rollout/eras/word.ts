@@ -1,5 +1,5 @@
-import { DAY } from '../../base/index.ts'
-import type { Pool } from '../../crowd/index.ts'
+import { DAY } from '../../base/units.ts'
+import type { Pool } from '../../crowd/pool.ts'
 import { heardFrom, readinessOf, shareOf } from './share.ts'
 import { lockBit, type Backing } from './signal.ts'
 import type { EraMemory, EraState } from './step.ts'

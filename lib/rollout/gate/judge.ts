@@ -1,14 +1,8 @@
-import type { Policy } from '../../records/index.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import { metricsOf } from '../plan/extras.ts'
-import {
-  log2q,
-  mixq,
-  thresholdq,
-  type Fold,
-  type Lg,
-  type Rollout,
-  type Silence
-} from '../../crowd/index.ts'
+import { log2q, mixq, thresholdq, type Lg } from '../../crowd/kernel.ts'
+import type { Rollout } from '../../crowd/rollouts.ts'
+import type { Fold, Silence } from '../../crowd/sets/fold.ts'
 import {
   both,
   combine,

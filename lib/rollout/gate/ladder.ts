@@ -1,4 +1,5 @@
-import { log2q, meanq, ratio, type Lg, type Ratio, type Readings } from '../../crowd/index.ts'
+import { log2q, meanq, ratio, type Lg, type Ratio } from '../../crowd/kernel.ts'
+import type { Readings } from '../../crowd/sets/readings.ts'
 
 /** Alternatives: treated nodes lie above a quantile of both arms ρ times as often. */
 const rhos: readonly Ratio[] = [

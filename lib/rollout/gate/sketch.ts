@@ -1,5 +1,5 @@
-import { assert } from '../../base/index.ts'
-import { exp2q, log2q, type Lg } from '../../crowd/index.ts'
+import { assert } from '../../base/assert.ts'
+import { exp2q, log2q, type Lg } from '../../crowd/kernel.ts'
 import { lnBuckets } from './ladder.ts'
 
 /** Width of a cell: values in one differ by at most 4 %, so a quantile is within 2 %. */

@@ -1,5 +1,7 @@
-import { alloc, concat, fromText, toText, type Bytes } from '../../base/index.ts'
-import { policyTags, type Ext, type Policy } from '../../records/index.ts'
+import { alloc, concat, fromText, toText, type Bytes } from '../../base/bytes.ts'
+import { policyTags } from '../../records/authority/body.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import type { Ext } from '../../records/codec/lists.ts'
 
 /**
  * What a policy says beyond its fixed fields, in critical extensions: a node that cannot read one

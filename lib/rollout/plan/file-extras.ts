@@ -1,4 +1,4 @@
-import { strataMax, stratumBytesMax } from '../../records/index.ts'
+import { strataMax, stratumBytesMax } from '../../records/authority/strata.ts'
 import { isMetricName, metricsMax, type ExtraStop, type MetricSpec } from './extras.ts'
 import { readSelector } from './selector.ts'
 import {

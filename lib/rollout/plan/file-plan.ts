@@ -1,5 +1,5 @@
-import { MINUTE, PPM } from '../../base/index.ts'
-import type { Policy } from '../../records/index.ts'
+import { MINUTE, PPM } from '../../base/units.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import { small, withFixed, withQuotas, type StageDraft } from './presets.ts'
 import {
   oneOf,

@@ -1,4 +1,4 @@
-import type { Policy } from '../../records/index.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import {
   inOta,
   oneOf,

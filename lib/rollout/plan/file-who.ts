@@ -1,5 +1,5 @@
-import type { Bytes } from '../../base/index.ts'
-import type { OrderBound, Policy, Waypoint } from '../../records/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
 import { readSelector } from './selector.ts'
 import { readCount, readList, readText, refuse, refuseNames, Section } from './values.ts'
 

@@ -1,4 +1,5 @@
-import { withStrata, type Policy } from '../../records/index.ts'
+import type { Policy } from '../../records/authority/policy.ts'
+import { withStrata } from '../../records/authority/strata.ts'
 import { readAssent, withAssentOf } from '../assent/file.ts'
 import { defaultPolicy } from './defaults.ts'
 import { withExtras } from './extras.ts'

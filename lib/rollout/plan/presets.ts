@@ -1,5 +1,5 @@
-import { HOUR, MINUTE, PPM } from '../../base/index.ts'
-import type { Policy, Stage } from '../../records/index.ts'
+import { HOUR, MINUTE, PPM } from '../../base/units.ts'
+import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 
 export type Preset = 'standard' | 'short' | 'small' | 'urgent'

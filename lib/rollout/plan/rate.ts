@@ -1,5 +1,5 @@
-import { DAY, MINUTE, PPM } from '../../base/index.ts'
-import type { Policy } from '../../records/index.ts'
+import { DAY, MINUTE, PPM } from '../../base/units.ts'
+import type { Policy } from '../../records/authority/policy.ts'
 import { readCount, refuse, refuseNames, type Section } from './values.ts'
 
 const perMinuteMax = 100_000

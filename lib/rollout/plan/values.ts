@@ -1,4 +1,6 @@
-import { DAY, HOUR, MINUTE, OtaError, SECOND, showHidden } from '../../base/index.ts'
+import { OtaError } from '../../base/errors.ts'
+import { showHidden } from '../../base/typed.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 
 /** An object of a policy file: every key is taken once, and what is left over is wrong. */
 export class Section {

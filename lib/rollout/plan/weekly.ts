@@ -1,5 +1,5 @@
-import { DAY, MINUTE } from '../../base/index.ts'
-import type { Window } from '../../records/index.ts'
+import { DAY, MINUTE } from '../../base/units.ts'
+import type { Window } from '../../records/authority/policy.ts'
 import { readDuration, readList, readText, refuse, refuseNames, Section } from './values.ts'
 
 /** From Monday on, as bits of a window count them. */

@@ -1,5 +1,5 @@
-import { DAY, HOUR } from '../../base/index.ts'
-import { censusInterval } from '../../crowd/index.ts'
+import { DAY, HOUR } from '../../base/units.ts'
+import { censusInterval } from '../../crowd/sets/census.ts'
 import { isClockOff } from '../decide/against.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { RolloutMemory } from '../decide/memory.ts'

@@ -1,17 +1,11 @@
-import { alloc, equal, HOUR, MINUTE, SECOND, toHex, type Bytes } from '../../base/index.ts'
-import {
-  censusInterval,
-  censusLine,
-  censusMax,
-  censusSalt,
-  censusTicket,
-  hourly,
-  log2q,
-  tenMinutes,
-  ttlMsOf
-} from '../../crowd/index.ts'
-import { wireVersions, type EvidenceDraft } from '../../records/index.ts'
-import { draw64 } from '../../trust/index.ts'
+import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
+import { censusLine, censusSalt, censusTicket } from '../../crowd/draws.ts'
+import { log2q } from '../../crowd/kernel.ts'
+import { censusInterval, censusMax, hourly, tenMinutes, ttlMsOf } from '../../crowd/sets/census.ts'
+import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
+import { wireVersions } from '../../records/frames/standing.ts'
+import { draw64 } from '../../trust/draw.ts'
 import type { ReleaseFacts } from '../decide/facts.ts'
 import { reachesSchema } from '../decide/waypoints.ts'
 import type { Alarm } from '../stages/scene.ts'

@@ -1,15 +1,10 @@
-import { PPM, toHex } from '../../base/index.ts'
-import {
-  armOf,
-  inBakeOf,
-  lagIn,
-  reporterRank,
-  verdictLine,
-  verdictRank,
-  whoOf,
-  type Arm
-} from '../../crowd/index.ts'
-import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import { armOf, whoOf, type Arm } from '../../crowd/bands.ts'
+import { reporterRank, verdictLine, verdictRank } from '../../crowd/draws.ts'
+import { lagIn } from '../../crowd/rollouts.ts'
+import { inBakeOf } from '../../crowd/sets/room.ts'
+import type { Cause, EvidenceBody, EvidenceDraft } from '../../records/evidence/evidence.ts'
 import { metricsOf } from '../plan/extras.ts'
 import { restartsControls } from '../stages/restart.ts'
 import { checkpointMs, isCovered, isSettled, type Scene, type Standing } from '../stages/scene.ts'

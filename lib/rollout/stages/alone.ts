@@ -1,4 +1,5 @@
-import type { Reporter, U64 } from '../../crowd/index.ts'
+import type { U64 } from '../../crowd/draws.ts'
+import type { Reporter } from '../../crowd/sets/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type Scene } from './scene.ts'
 

@@ -1,4 +1,4 @@
-import { PPM } from '../../base/index.ts'
+import { PPM } from '../../base/units.ts'
 import { forText } from '../decide/against.ts'
 import type { Run } from '../decide/memory.ts'
 import { quietMs, reportsFromMs } from '../say/absence.ts'

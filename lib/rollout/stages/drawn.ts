@@ -1,4 +1,7 @@
-import { armOf, censusMax, lagIn, placeOf, type Member, type Rollout } from '../../crowd/index.ts'
+import { armOf } from '../../crowd/bands.ts'
+import { placeOf } from '../../crowd/draws.ts'
+import { lagIn, type Rollout } from '../../crowd/rollouts.ts'
+import { censusMax, type Member } from '../../crowd/sets/census.ts'
 import type { DecideInput } from '../decide/input.ts'
 
 /**

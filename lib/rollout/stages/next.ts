@@ -1,5 +1,5 @@
-import { toHex } from '../../base/index.ts'
-import type { Member } from '../../crowd/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Member } from '../../crowd/sets/census.ts'
 import { checkpointMs, type Scene } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 

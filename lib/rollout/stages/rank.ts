@@ -1,6 +1,9 @@
-import type { Bytes } from '../../base/index.ts'
-import { lagIn, placeOf, type Member, type PoolView, type Rollout } from '../../crowd/index.ts'
-import { compareOrder } from '../../trust/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import { placeOf } from '../../crowd/draws.ts'
+import type { PoolView } from '../../crowd/pool-view.ts'
+import { lagIn, type Rollout } from '../../crowd/rollouts.ts'
+import type { Member } from '../../crowd/sets/census.ts'
+import { compareOrder } from '../../trust/belief/order.ts'
 import { releasesOf } from '../decide/facts.ts'
 import type { Scene } from './scene.ts'
 

@@ -1,15 +1,9 @@
-import { equal, PPM, toHex } from '../../base/index.ts'
-import {
-  armsOf,
-  noTiers,
-  placeOf,
-  stageOf,
-  whoOf,
-  type Band,
-  type PoolSeat,
-  type U64
-} from '../../crowd/index.ts'
-import { compareOrder } from '../../trust/index.ts'
+import { equal, toHex } from '../../base/bytes.ts'
+import { PPM } from '../../base/units.ts'
+import { armsOf, noTiers, stageOf, whoOf, type Band } from '../../crowd/bands.ts'
+import { placeOf, type U64 } from '../../crowd/draws.ts'
+import type { PoolSeat } from '../../crowd/sets/seats.ts'
+import { compareOrder } from '../../trust/belief/order.ts'
 import { drawnInto } from './drawn.ts'
 import { endorsedNow, endorsedTurnMs } from '../assent/endorsed.ts'
 import { votesNow, votesTurnMs } from '../assent/votes.ts'

@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from './chain.ts'
 import type {
   AnyKnown,

@@ -1,5 +1,6 @@
-import { compare, equal, toHex, trustStepsMax, type Bytes } from '../../base/index.ts'
-import { criticalExt } from '../../records/index.ts'
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { trustStepsMax } from '../../base/limits.ts'
+import { criticalExt } from '../../records/authority/body.ts'
 import type { KnownTrust } from './known.ts'
 import { countSigners, isMet, type Count } from './quorum.ts'
 

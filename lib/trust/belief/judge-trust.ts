@@ -1,4 +1,4 @@
-import { equal } from '../../base/index.ts'
+import { equal } from '../../base/bytes.ts'
 import { follows, isReadable, sidesOf, trustOf } from './chain.ts'
 import type { KnownTrust } from './known.ts'
 import { countSigners, isMet } from './quorum.ts'

@@ -1,5 +1,11 @@
-import type { Bytes, Code } from '../../base/index.ts'
-import type { Control, Era, Release, Revoke, Statement, Trust } from '../../records/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import type { Control } from '../../records/authority/control.ts'
+import type { Era } from '../../records/authority/era.ts'
+import type { Release } from '../../records/authority/release.ts'
+import type { Revoke } from '../../records/authority/revoke.ts'
+import type { Statement } from '../../records/authority/statement.ts'
+import type { Trust } from '../../records/authority/trust.ts'
 
 /** A statement that was read, and who signed it. */
 export interface Known<T> {

@@ -1,5 +1,5 @@
-import { equal } from '../../base/index.ts'
-import type { Release } from '../../records/index.ts'
+import { equal } from '../../base/bytes.ts'
+import type { Release } from '../../records/authority/release.ts'
 import type { Believed } from './believed.ts'
 import type { KnownRelease } from './known.ts'
 import { placeIn } from './sorted.ts'

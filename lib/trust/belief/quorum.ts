@@ -1,5 +1,6 @@
-import { equal, toHex, type Bytes } from '../../base/index.ts'
-import { ROLE, type Member, type Role, type RoleName, type Trust } from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
+import type { Trust } from '../../records/authority/trust.ts'
 import type { Known } from './known.ts'
 
 /** A count of signatures that matter here: distinct keys of a role, never signatures (S2). */

@@ -1,4 +1,4 @@
-import { equal, toHex } from '../../base/index.ts'
+import { equal, toHex } from '../../base/bytes.ts'
 import { trustOf } from './chain.ts'
 import { drawsOf } from './drawers.ts'
 import type { KnownRelease } from './known.ts'

@@ -1,4 +1,4 @@
-import { compare, equal, toHex, type Bytes } from '../../base/index.ts'
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Base, Believed, Held } from './believed.ts'
 import { trustOf, walk, type Checkpoint } from './chain.ts'
 import { judge } from './judge.ts'

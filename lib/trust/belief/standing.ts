@@ -1,4 +1,5 @@
-import type { Bytes, Code } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
 import type { Chain, Checkpoint } from './chain.ts'
 import type { AnyKnown } from './known.ts'
 import type { Count } from './quorum.ts'

@@ -1,13 +1,8 @@
-import {
-  channelsMax,
-  equal,
-  isOtaError,
-  rivalsMax,
-  toHex,
-  type Bytes,
-  type Code
-} from '../../base/index.ts'
-import type { Statement } from '../../records/index.ts'
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
+import type { Code } from '../../base/codes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { channelsMax, rivalsMax } from '../../base/limits.ts'
+import type { Statement } from '../../records/authority/statement.ts'
 import type { Believed, Held } from '../belief/believed.ts'
 import { countUnderCurrent } from '../belief/judge.ts'
 import type { AnyKnown, KnownRelease } from '../belief/known.ts'

@@ -1,5 +1,5 @@
-import { toHex } from '../../base/index.ts'
-import type { Statement } from '../../records/index.ts'
+import { toHex } from '../../base/bytes.ts'
+import type { Statement } from '../../records/authority/statement.ts'
 import type { Believed } from '../belief/believed.ts'
 import { Admission, forgotten, type Ruling } from './admission.ts'
 

@@ -1,12 +1,10 @@
+import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   authoritySetBytesMax,
   authoritySetMax,
-  equal,
   lastingMax,
-  releasesKeptMax,
-  toHex,
-  type Bytes
-} from '../../base/index.ts'
+  releasesKeptMax
+} from '../../base/limits.ts'
 import type { Believed, Held } from '../belief/believed.ts'
 import type { AnyKnown, KnownControl, KnownRelease } from '../belief/known.ts'
 import type { Ledger } from '../belief/ledger.ts'

@@ -1,15 +1,12 @@
-import { copy, equal, toHex, type Bytes } from '../../base/index.ts'
+import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
+import { decodeEntry, encodeEntry, normaliseEntries } from '../../records/authority/entries.ts'
+import type { Member, RoleName } from '../../records/authority/roles.ts'
 import {
-  decodeEntry,
-  encodeEntry,
-  normaliseEntries,
   STATEMENT,
   type Entry,
-  type Member,
-  type RoleName,
   type Signature,
   type Statement
-} from '../../records/index.ts'
+} from '../../records/authority/statement.ts'
 import type { Believed } from '../belief/believed.ts'
 import { checkProof } from '../draw.ts'
 import { claimOf } from '../belief/drawers.ts'

@@ -1,4 +1,5 @@
-import { compare, pendingPerKeyMax, toHex } from '../../base/index.ts'
+import { compare, toHex } from '../../base/bytes.ts'
+import { pendingPerKeyMax } from '../../base/limits.ts'
 import type { Held } from '../belief/believed.ts'
 import { countUnderCurrent } from '../belief/judge.ts'
 import type { Ledger } from '../belief/ledger.ts'

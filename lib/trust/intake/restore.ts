@@ -1,5 +1,6 @@
-import { OtaError, toHex, type Bytes } from '../../base/index.ts'
-import type { Statement } from '../../records/index.ts'
+import { toHex, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
+import type { Statement } from '../../records/authority/statement.ts'
 import type { Base, Believed } from '../belief/believed.ts'
 import type { AnyKnown } from '../belief/known.ts'
 import { Ledger } from '../belief/ledger.ts'

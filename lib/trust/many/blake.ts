@@ -1,4 +1,4 @@
-import type { Bytes } from '../../base/index.ts'
+import type { Bytes } from '../../base/bytes.ts'
 
 /** The words BLAKE2b starts with (RFC 7693). */
 export const startWords = [

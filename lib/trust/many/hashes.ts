@@ -1,4 +1,5 @@
-import { alloc, assert, type Bytes } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { alloc, type Bytes } from '../../base/bytes.ts'
 import { blakeModule, places, startWords } from './blake.ts'
 
 /** What is used of WebAssembly; the types of Node leave it out. */

@@ -1,4 +1,4 @@
-import { alloc, compare, concat, fromText, toHex, type Bytes } from '../../base/index.ts'
+import { alloc, compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Believed } from '../belief/believed.ts'
 import { hash } from '../hash.ts'
 import type { KnownEra, KnownRelease } from '../belief/known.ts'

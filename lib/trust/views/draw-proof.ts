@@ -1,4 +1,6 @@
-import { assert, equal, OtaError, type Bytes } from '../../base/index.ts'
+import { assert } from '../../base/assert.ts'
+import { equal, type Bytes } from '../../base/bytes.ts'
+import { OtaError } from '../../base/errors.ts'
 import type { Believed } from '../belief/believed.ts'
 import { claimOf, proofOf, releaseSeed } from '../belief/drawers.ts'
 import type { KnownRelease } from '../belief/known.ts'

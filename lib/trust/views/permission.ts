@@ -1,6 +1,6 @@
-import { compare, equal, toHex, type Bytes } from '../../base/index.ts'
+import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Believed } from '../belief/believed.ts'
-import type { Floor } from '../../records/index.ts'
+import type { Floor } from '../../records/authority/head.ts'
 import type { KnownControl, KnownRelease } from '../belief/known.ts'
 import { compareOrder } from '../belief/order.ts'
 import { countSigners, isMet } from '../belief/quorum.ts'

@@ -1,5 +1,5 @@
 import { readFile } from 'node:fs/promises'
-import { unpackPatch } from '../../../lib/artifact/index.ts'
+import { unpackPatch } from '../../../lib/artifact/unpack-patch.ts'
 import {
   bytesOf,
   encodeManifest,
@@ -13,8 +13,8 @@ import type { Desc } from '../../../lib/artifact/patch/desc.ts'
 import { decodePrefix } from '../../../lib/artifact/patch/file.ts'
 import { Joined } from '../../../lib/artifact/patch/joined.ts'
 import { unpackStream } from '../../../lib/artifact/patch/stream-coder.ts'
-import { aloneDisk } from '../../../lib/host/index.ts'
-import type { Artifact } from '../../../lib/records/index.ts'
+import { aloneDisk } from '../../../lib/host/alone.ts'
+import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
 import { machineNow } from './machine.ts'
 import { manifestOf } from './making.ts'

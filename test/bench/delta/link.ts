@@ -1,5 +1,5 @@
 import Hypercore from 'hypercore'
-import type { Store } from '../../../lib/feed/index.ts'
+import type { Store } from '../../../lib/feed/store.ts'
 
 /** What two ends of a connection share with hypercore's own stream. */
 interface Stream {

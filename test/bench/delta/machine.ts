@@ -1,5 +1,5 @@
-import { MIB } from '../../../lib/base/index.ts'
-import { hash } from '../../../lib/trust/index.ts'
+import { MIB } from '../../../lib/base/units.ts'
+import { hash } from '../../../lib/trust/hash.ts'
 import { cpuSeconds } from './cpu.ts'
 
 /** MB per core second that the machine hashed on which the speeds of the targets were set. */

@@ -1,4 +1,4 @@
-import { OtaError } from '../../../lib/base/index.ts'
+import { OtaError } from '../../../lib/base/errors.ts'
 
 /** Two releases in a row of something that others publish. */
 export interface Pair {

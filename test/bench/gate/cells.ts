@@ -1,6 +1,6 @@
-import { compilePlan } from '../../../lib/rollout/index.ts'
-import { SimDice } from '../../../lib/sim/index.ts'
-import type { Policy } from '../../../lib/records/index.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { SimDice } from '../../../lib/sim/dice.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { FixedThreshold, MannWhitney, RepeatedZ, Upswell } from './judges.ts'
 import { play, type Judge, type Played, type Rates } from './model.ts'
 

@@ -1,5 +1,5 @@
-import { compilePlan } from '../../../lib/rollout/index.ts'
-import { SimDice } from '../../../lib/sim/index.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { SimDice } from '../../../lib/sim/dice.ts'
 import { Upswell } from './judges.ts'
 import { failures, play, type Judge } from './model.ts'
 

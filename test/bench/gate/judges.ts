@@ -1,5 +1,6 @@
-import { log2q, meanq, thresholdq, type Band, type Lg } from '../../../lib/crowd/index.ts'
-import type { Policy } from '../../../lib/records/index.ts'
+import type { Band } from '../../../lib/crowd/bands.ts'
+import { log2q, meanq, thresholdq, type Lg } from '../../../lib/crowd/kernel.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { both, combine, crashWeight } from '../../../lib/rollout/gate/combine.ts'
 import {
   absolute,

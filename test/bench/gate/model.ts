@@ -1,6 +1,6 @@
-import { bandsOf, type Band } from '../../../lib/crowd/index.ts'
-import type { Policy } from '../../../lib/records/index.ts'
-import type { SimDice } from '../../../lib/sim/index.ts'
+import { bandsOf, type Band } from '../../../lib/crowd/bands.ts'
+import type { Policy } from '../../../lib/records/authority/policy.ts'
+import type { SimDice } from '../../../lib/sim/dice.ts'
 
 /** How often reports fail: of controls, and of nodes on the new release. */
 export interface Rates {

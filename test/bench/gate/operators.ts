@@ -1,8 +1,10 @@
-import { bandsOf, operatorCaps, thresholdq } from '../../../lib/crowd/index.ts'
+import { bandsOf } from '../../../lib/crowd/bands.ts'
+import { thresholdq } from '../../../lib/crowd/kernel.ts'
+import { operatorCaps } from '../../../lib/crowd/sets/cap.ts'
 import { combine, both, crashWeight } from '../../../lib/rollout/gate/combine.ts'
 import { absolute, liarBudget, relative, share } from '../../../lib/rollout/gate/evidence.ts'
-import { compilePlan } from '../../../lib/rollout/index.ts'
-import { SimDice } from '../../../lib/sim/index.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
+import { SimDice } from '../../../lib/sim/dice.ts'
 
 /** A good release whose treated reporters lie "failed" wherever their operator colludes. */
 export interface Plot {

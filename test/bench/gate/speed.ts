@@ -1,7 +1,7 @@
-import { bandsOf } from '../../../lib/crowd/index.ts'
-import { compilePlan } from '../../../lib/rollout/index.ts'
+import { bandsOf } from '../../../lib/crowd/bands.ts'
+import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { relative, share } from '../../../lib/rollout/gate/evidence.ts'
-import { SimDice } from '../../../lib/sim/index.ts'
+import { SimDice } from '../../../lib/sim/dice.ts'
 
 /** Median time of one verdict over 136 blocks of which one is new, in ms. */
 export function verdictMs(): number {

@@ -1,6 +1,6 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
-import type { SlotName } from '../../../lib/cutover/index.ts'
+import type { SlotName } from '../../../lib/cutover/state.ts'
 import { later, Rig, type Change } from '../../host/rig.ts'
 import { ask, OpenLoop, type Sample } from './load.ts'
 

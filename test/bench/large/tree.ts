@@ -1,6 +1,6 @@
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
-import { concat, fromText, type Bytes } from '../../../lib/base/index.ts'
+import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
 import { Dice } from '../../fuzz/dice.ts'
 
 /** What a large tree is made of; sizes in bytes, from and to. */

@@ -1,18 +1,18 @@
 import { readFileSync } from 'node:fs'
 import { createServer, connect, type Socket } from 'node:net'
 import Hypercore from 'hypercore'
-import { packTree, readBlockFile, verifyTree, type Pack } from '../../../lib/artifact/index.ts'
-import { assert } from '../../../lib/base/index.ts'
-import { Store } from '../../../lib/feed/index.ts'
-import {
-  makePatches,
-  realClock,
-  realDice,
-  realDisk,
-  windowBits,
-  workAside
-} from '../../../lib/host/index.ts'
-import type { Artifact } from '../../../lib/records/index.ts'
+import { readBlockFile } from '../../../lib/artifact/block-file.ts'
+import { packTree, type Pack } from '../../../lib/artifact/pack.ts'
+import { verifyTree } from '../../../lib/artifact/verify.ts'
+import { assert } from '../../../lib/base/assert.ts'
+import { Store } from '../../../lib/feed/store.ts'
+import { realClock } from '../../../lib/host/clock.ts'
+import { realDice } from '../../../lib/host/dice.ts'
+import { realDisk } from '../../../lib/host/disk.ts'
+import { makePatches } from '../../../lib/host/maker/make.ts'
+import { workAside } from '../../../lib/host/work/aside.ts'
+import { windowBits } from '../../../lib/host/work/memory.ts'
+import type { Artifact } from '../../../lib/records/authority/release.ts'
 
 /** What one process is asked to do; it does one thing, says what it took, and ends. */
 export type Job =

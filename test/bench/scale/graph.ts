@@ -1,5 +1,5 @@
-import type { Dice } from '../../../lib/base/index.ts'
-import { peersInMax, peersOutMax } from '../../../lib/base/index.ts'
+import type { Dice } from '../../../lib/base/ports.ts'
+import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
 
 /** Who is connected to whom: neighbours of node i are `links[starts[i] .. starts[i + 1])`. */
 export interface Graph {

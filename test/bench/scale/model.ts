@@ -1,4 +1,4 @@
-import type { Dice } from '../../../lib/base/index.ts'
+import type { Dice } from '../../../lib/base/ports.ts'
 import { FANOUT } from '../../../lib/gossip/fanout.ts'
 import { Calendar } from './calendar.ts'
 import type { Graph } from './graph.ts'

@@ -1,6 +1,8 @@
-import { alloc, peersInMax, toHex, type Bytes, type Dice } from '../../../lib/base/index.ts'
+import { alloc, toHex, type Bytes } from '../../../lib/base/bytes.ts'
+import { peersInMax } from '../../../lib/base/limits.ts'
+import type { Dice } from '../../../lib/base/ports.ts'
 import { meetingsFor } from '../../../lib/gossip/door/shards.ts'
-import { hash } from '../../../lib/trust/index.ts'
+import { hash } from '../../../lib/trust/hash.ts'
 import { dialled, graphOf, type Graph } from './graph.ts'
 
 const network = alloc(32).fill(3)

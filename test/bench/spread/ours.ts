@@ -1,5 +1,5 @@
 import { join } from 'node:path'
-import { daemonFlags } from '../../../lib/host/index.ts'
+import { daemonFlags } from '../../../lib/host/launcher/run.ts'
 import { limitMs, Meter, type Outcome, type Setting } from './contest.ts'
 import type { Told } from './peer.ts'
 import { Proc } from './proc.ts'

@@ -1,5 +1,5 @@
 import { createHash } from 'node:crypto'
-import { concat, fromText, type Bytes } from '../../../lib/base/index.ts'
+import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
 
 const pieceBytes = 262_144
 /** Seconds after which a client asks the tracker again. */

@@ -1,5 +1,5 @@
 import test from 'brittle'
-import { MIB } from '../../../lib/base/index.ts'
+import { MIB } from '../../../lib/base/units.ts'
 import { Ahead } from '../../../lib/feed/peers/ahead.ts'
 import { hedged } from '../../../lib/feed/peers/hedge.ts'
 import { Missing } from '../../../lib/feed/peers/missing.ts'

@@ -1,7 +1,9 @@
 import test from 'brittle'
-import { packTree, verifyTree } from '../../../lib/artifact/index.ts'
-import { fetchPeersMax, KIB, MIB } from '../../../lib/base/index.ts'
-import type { Progress } from '../../../lib/feed/index.ts'
+import { packTree } from '../../../lib/artifact/pack.ts'
+import { verifyTree } from '../../../lib/artifact/verify.ts'
+import { fetchPeersMax } from '../../../lib/base/limits.ts'
+import { KIB, MIB } from '../../../lib/base/units.ts'
+import type { Progress } from '../../../lib/feed/progress.ts'
 import { artifactOf, disk, noise, writeTree } from '../../artifact/trees.ts'
 import { link, openStore, type Link, type TestStore } from '../stores.ts'
 

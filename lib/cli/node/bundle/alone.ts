@@ -1,6 +1,6 @@
 import { join } from 'node:path'
-import { KeptFile } from '../../../node/index.ts'
-import { takeLock } from '../../../host/index.ts'
+import { KeptFile } from '../../../node/kept.ts'
+import { takeLock } from '../../../host/files/lock.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { Parts, readGround, storeOf } from '../ground.ts'
 import type { Shelf } from './ports.ts'
@@ -17,7 +17,7 @@ export async function onShelf<T>(
 ): Promise<T> {
   const results: T[] = []
   const parts = new Parts(async (own) => {
-    const { realDisk } = await import('../../../host/index.ts')
+    const { realDisk } = await import('../../../host/disk.ts')
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
     const ground = await readGround(home, config, noLog)

@@ -1,8 +1,10 @@
 import { realpath, stat } from 'node:fs/promises'
 import { resolve } from 'node:path'
-import { HOUR, isOtaError, OtaError } from '../../../base/index.ts'
-import { callDaemon } from '../../../control/index.ts'
-import type { Context, Outcome, Value } from '../../frame/index.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { HOUR } from '../../../base/units.ts'
+import { callDaemon } from '../../../control/client.ts'
+import type { Value } from '../../frame/output.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
 import { readConfig } from '../config/read.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { configFileOf, controlSocket, homeOf } from '../home.ts'
@@ -51,9 +53,9 @@ export async function importFile(context: Context): Promise<Outcome> {
 
 /** The file alone: whether it is whole. What its statements are worth is for `verify` to say. */
 async function tryOut({ out }: Context, file: string, config: NodeConfig): Promise<Outcome> {
-  const { realDisk } = await import('../../../host/index.ts')
-  const { readBundle } = await import('../../../feed/index.ts')
-  const { parseJoin } = await import('../../../trust/index.ts')
+  const { realDisk } = await import('../../../host/disk.ts')
+  const { readBundle } = await import('../../../feed/bundle/read.ts')
+  const { parseJoin } = await import('../../../trust/join.ts')
   const network = config.network === null ? null : parseJoin(config.network).network
   const bundle = await readBundle(realDisk(), file, { network })
   const data = {

@@ -1,4 +1,4 @@
-import { OtaError } from '../../../base/index.ts'
+import { OtaError } from '../../../base/errors.ts'
 import type { ExportView } from './export.ts'
 import type { ImportView } from './import.ts'
 import type { MirrorView } from './mirror.ts'

@@ -1,17 +1,18 @@
-import { equal, OtaError, type Bytes, type Disk } from '../../../base/index.ts'
-import { packTree } from '../../../artifact/index.ts'
-import { writeBundle, type Carried } from '../../../feed/index.ts'
-import type { Artifact, CoreRef } from '../../../records/index.ts'
-import {
-  admittedReleases,
-  formatJoin,
-  toName,
-  toShortName,
-  type Believed,
-  type KnownRelease
-} from '../../../trust/index.ts'
-import { releaseNamed } from '../../../node/index.ts'
-import { amount, checkOutput, escapeText, formatSize } from '../../frame/index.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { packTree } from '../../../artifact/pack.ts'
+import { writeBundle, type Carried } from '../../../feed/bundle/write.ts'
+import type { Artifact, CoreRef } from '../../../records/authority/release.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { admittedReleases } from '../../../trust/belief/order.ts'
+import { formatJoin } from '../../../trust/join.ts'
+import { toName, toShortName } from '../../../trust/names.ts'
+import { releaseNamed } from '../../../node/operator/words.ts'
+import { formatSize } from '../../../base/units.ts'
+import { checkOutput } from '../../frame/place.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 import { papersOf } from './papers.ts'
 import type { Shelf } from './ports.ts'
 

@@ -1,15 +1,19 @@
-import { diskMarginBytes, equal, OtaError, toHex, type Code } from '../../../base/index.ts'
-import { readBundle, type Bundle, type Carried } from '../../../feed/index.ts'
-import { decodeStatement, type CoreRef, type Paper } from '../../../records/index.ts'
-import {
-  admit,
-  toName,
-  walkOn,
-  type Believed,
-  type KnownRelease,
-  type Verdict
-} from '../../../trust/index.ts'
-import { amount, escapeText, formatSize } from '../../frame/index.ts'
+import { equal, toHex } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/codes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { diskMarginBytes } from '../../../base/limits.ts'
+import { readBundle, type Bundle } from '../../../feed/bundle/read.ts'
+import type { Carried } from '../../../feed/bundle/write.ts'
+import type { CoreRef } from '../../../records/authority/release.ts'
+import { decodeStatement } from '../../../records/authority/statement.ts'
+import type { Paper } from '../../../records/bundle.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { walkOn } from '../../../trust/belief/settle.ts'
+import { admit, type Verdict } from '../../../trust/intake/admit.ts'
+import { toName } from '../../../trust/names.ts'
+import { formatSize } from '../../../base/units.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 import { newestJoin } from './export.ts'
 import type { Shelf } from './ports.ts'
 

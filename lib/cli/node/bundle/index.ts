@@ -1,4 +1,4 @@
-import type { Command } from '../../frame/index.ts'
+import type { Command } from '../../frame/program.ts'
 
 /** Commands by which releases travel as files; what they need is loaded late. */
 export const bundles: readonly Command[] = [

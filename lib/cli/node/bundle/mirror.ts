@@ -1,13 +1,14 @@
-import { writeMirror, type Carried } from '../../../feed/index.ts'
-import { decodeEvidence, type CoreRef } from '../../../records/index.ts'
-import {
-  admittedReleases,
-  evidenceId,
-  toName,
-  type Believed,
-  type KnownRelease
-} from '../../../trust/index.ts'
-import { amount, formatSize } from '../../frame/index.ts'
+import type { Carried } from '../../../feed/bundle/write.ts'
+import { writeMirror } from '../../../feed/mirror/write.ts'
+import type { CoreRef } from '../../../records/authority/release.ts'
+import { decodeEvidence } from '../../../records/evidence/envelope.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { admittedReleases } from '../../../trust/belief/order.ts'
+import { evidenceId } from '../../../trust/ids.ts'
+import { toName } from '../../../trust/names.ts'
+import { formatSize } from '../../../base/units.ts'
+import { amount } from '../../frame/text.ts'
 import { coresOf, newestJoin } from './export.ts'
 import { evidenceOf } from './papers.ts'
 import type { Shelf } from './ports.ts'

@@ -1,5 +1,5 @@
 import { resolve } from 'node:path'
-import { OtaError } from '../../../base/index.ts'
+import { OtaError } from '../../../base/errors.ts'
 
 /** Where a bundle is to be written. Throws `USAGE` for none, and for standard output. */
 export function outputOf(path: string | null): string {

@@ -1,5 +1,7 @@
-import { equal, toHex, type Bytes } from '../../../base/index.ts'
-import { compareOrder, type Believed, type KnownRelease } from '../../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { compareOrder } from '../../../trust/belief/order.ts'
 import type { Shelf } from './ports.ts'
 
 /** First byte of evidence in its wire form; what else is kept beside it is no evidence. */

@@ -1,7 +1,9 @@
-import type { Authority } from '../../../authority/index.ts'
-import type { Bytes, Disk } from '../../../base/index.ts'
-import type { Offer, Pool } from '../../../crowd/index.ts'
-import type { Store } from '../../../feed/index.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { Disk } from '../../../base/ports.ts'
+import type { Pool } from '../../../crowd/pool.ts'
+import type { Offer } from '../../../crowd/ports.ts'
+import type { Store } from '../../../feed/store.ts'
 
 /** What a file is made from, and what it is taken into: a home, with its daemon or without. */
 export interface Shelf {

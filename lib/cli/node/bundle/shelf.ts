@@ -1,7 +1,7 @@
 import { join } from 'node:path'
-import type { Offer } from '../../../crowd/index.ts'
-import type { Store } from '../../../feed/index.ts'
-import { toName } from '../../../trust/index.ts'
+import type { Offer } from '../../../crowd/ports.ts'
+import type { Store } from '../../../feed/store.ts'
+import { toName } from '../../../trust/names.ts'
 import type { Ground } from '../ground.ts'
 import type { Shelf } from './ports.ts'
 

@@ -1,4 +1,4 @@
-import type { Command } from '../../frame/index.ts'
+import type { Command } from '../../frame/program.ts'
 
 /** Commands about the configuration of a home; they need no daemon. */
 export const configs: readonly Command[] = [

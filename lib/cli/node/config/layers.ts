@@ -1,7 +1,8 @@
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { OtaError, type Bytes } from '../../../base/index.ts'
-import { readToml } from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { readToml } from '../../frame/toml.ts'
 import type { Fault } from './read.ts'
 
 /** A partial configuration as nested plain values. */

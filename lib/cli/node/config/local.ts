@@ -1,4 +1,4 @@
-import type { LocalApp } from '../../../host/index.ts'
+import type { LocalApp } from '../../../host/app/runspec.ts'
 import type { NodeConfig } from './schema.ts'
 
 /** What the operator says about the app; `rest` is the command behind `--`, which wins. */

@@ -1,5 +1,5 @@
 import * as v from 'valibot'
-import { isDestination } from '../../../records/index.ts'
+import { isDestination } from '../../../records/ota-json/decode.ts'
 import {
   duration,
   environment,

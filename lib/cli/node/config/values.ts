@@ -1,9 +1,13 @@
 import * as v from 'valibot'
-import { DAY, HOUR, isOtaError, MINUTE, SECOND } from '../../../base/index.ts'
-import { isReservedEnv, mirrorPlace, type Probe, type Window } from '../../../records/index.ts'
-import { dayNames, daysOf, minuteOf } from '../../../rollout/index.ts'
-import { parseJoin } from '../../../trust/index.ts'
-import { parseDuration, parseSize } from '../../frame/index.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
+import type { Window } from '../../../records/authority/policy.ts'
+import { mirrorPlace } from '../../../records/mirror-place.ts'
+import { isReservedEnv } from '../../../records/ota-json/argv.ts'
+import type { Probe } from '../../../records/ota-json/types.ts'
+import { dayNames, daysOf, minuteOf } from '../../../rollout/plan/weekly.ts'
+import { parseJoin } from '../../../trust/join.ts'
+import { parseDuration, parseSize } from '../../frame/units.ts'
 import { zoneOffset } from './zone.ts'
 
 /** A text that another function reads; what it throws as `OtaError` is the fault of the key. */

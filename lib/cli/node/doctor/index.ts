@@ -1,4 +1,4 @@
-import type { Command } from '../../frame/index.ts'
+import type { Command } from '../../frame/program.ts'
 
 /** `ota-node doctor`: what this machine and this node can and cannot do, in words. */
 export const doctor: Command = {

@@ -1,15 +1,11 @@
-import {
-  examine,
-  finding,
-  judgeMachine,
-  realDisk,
-  SourceBuilder,
-  type Finding
-} from '../../../host/index.ts'
-import { isOtaError } from '../../../base/index.ts'
-import { callDaemon } from '../../../control/index.ts'
-import type { Context, Outcome } from '../../frame/index.ts'
-import { escapeText } from '../../frame/index.ts'
+import { realDisk } from '../../../host/disk.ts'
+import { examine } from '../../../host/doctor/examine.ts'
+import { finding, judgeMachine, type Finding } from '../../../host/doctor/findings.ts'
+import { SourceBuilder } from '../../../host/source/builder.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { callDaemon } from '../../../control/client.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText } from '../../frame/text.ts'
 import { faultText, judgeConfig } from '../config/read.ts'
 import { configFileOf, controlSocket, homeOf } from '../home.ts'
 import type { NodeStatus } from '../views.ts'

@@ -1,15 +1,13 @@
-import { equal } from '../../../base/index.ts'
-import { ROLE, type Role, type Trust } from '../../../records/index.ts'
-import {
-  authorityDigest,
-  formatJoin,
-  signedDateMs,
-  toName,
-  type AnyKnown,
-  type Believed,
-  type Checkpoint,
-  type KnownTrust
-} from '../../../trust/index.ts'
+import { equal } from '../../../base/bytes.ts'
+import { ROLE, type Role } from '../../../records/authority/roles.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { Checkpoint } from '../../../trust/belief/chain.ts'
+import type { AnyKnown, KnownTrust } from '../../../trust/belief/known.ts'
+import { formatJoin } from '../../../trust/join.ts'
+import { toName } from '../../../trust/names.ts'
+import { authorityDigest } from '../../../trust/views/digest.ts'
+import { signedDateMs } from '../../../trust/views/signed-date.ts'
 import { attestationsIn, brakesIn, claimIn, freshnessIn } from './evidence.ts'
 import type { DumpInput } from './input.ts'
 import { channelsIn, controlsIn, floorsIn } from './releases.ts'

@@ -1,6 +1,7 @@
-import { toHex } from '../../../base/index.ts'
-import { ROLE } from '../../../records/index.ts'
-import { toName, type Believed } from '../../../trust/index.ts'
+import { toHex } from '../../../base/bytes.ts'
+import { ROLE } from '../../../records/authority/roles.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { toName } from '../../../trust/names.ts'
 import type { DumpInput } from './input.ts'
 import type { AttestationState, BrakeState, ClaimState, FreshnessState } from './types.ts'
 

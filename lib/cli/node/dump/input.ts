@@ -1,6 +1,6 @@
-import type { Bytes } from '../../../base/index.ts'
-import type { Pool } from '../../../crowd/index.ts'
-import type { Believed } from '../../../trust/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { Pool } from '../../../crowd/pool.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
 import type { TrustDump } from './types.ts'
 
 /** A feed as the store of a daemon sees it. */

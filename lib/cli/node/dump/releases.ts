@@ -1,17 +1,16 @@
-import { equal, toHex, type Bytes } from '../../../base/index.ts'
+import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownControl, KnownRelease } from '../../../trust/belief/known.ts'
+import { equalNumbers } from '../../../trust/belief/order.ts'
+import { toName } from '../../../trust/names.ts'
+import { liveIds } from '../../../trust/views/digest.ts'
 import {
-  equalNumbers,
   isLifted,
-  liveIds,
   permission,
   refusals,
   resumeNumber,
-  toName,
-  widenedTo,
-  type Believed,
-  type KnownControl,
-  type KnownRelease
-} from '../../../trust/index.ts'
+  widenedTo
+} from '../../../trust/views/permission.ts'
 import type { ControlState, ReleaseState, TrustDump } from './types.ts'
 
 /** Admitted releases by channel, newest first, with all that stands against each. */

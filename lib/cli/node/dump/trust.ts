@@ -1,8 +1,11 @@
-import { OtaError, isOtaError, type Bytes, type Disk } from '../../../base/index.ts'
-import { Pool } from '../../../crowd/index.ts'
-import { callDaemon } from '../../../control/index.ts'
-import { KeptFile } from '../../../node/index.ts'
-import type { Context, Outcome, Value } from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { Pool } from '../../../crowd/pool.ts'
+import { callDaemon } from '../../../control/client.ts'
+import { KeptFile } from '../../../node/kept.ts'
+import type { Value } from '../../frame/output.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
 import { controlSocket, homeOf } from '../home.ts'
 import { readBelief } from '../offline/belief.ts'
 import { readOnly } from '../offline/read-only.ts'
@@ -11,7 +14,7 @@ import type { TrustDump } from './types.ts'
 
 /** `ota-node trust`: what this node believes, of its daemon if one runs, else of its files. */
 export async function trust(context: Context): Promise<Outcome> {
-  const { realDisk } = await import('../../../host/index.ts')
+  const { realDisk } = await import('../../../host/disk.ts')
   const dump = (await ofDaemon(context)) ?? (await ofFiles(context, realDisk()))
   // Cast: the dump is plain JSON by its type, which has no index signature.
   const data = dump as unknown as Value

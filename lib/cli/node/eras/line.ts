@@ -1,5 +1,6 @@
-import type { EraView } from '../../../node/index.ts'
-import { amount, escapeText, formatDuration, formatShare, formatTime } from '../../frame/index.ts'
+import type { EraView } from '../../../node/views.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { formatDuration, formatShare } from '../../frame/units.ts'
 
 /** One era for who reads `status`: where it stands, what runs here, and the fleet. */
 export function eraLine(view: EraView, nowMs: number): string {

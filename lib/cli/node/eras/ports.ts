@@ -1,7 +1,11 @@
 import { join } from 'node:path'
-import { fromText, isOtaError, type Disk } from '../../../base/index.ts'
-import { readOtaJson, type Machine, type MachineOptions } from '../../../host/index.ts'
-import { parkedAtStart, type EraPorts } from '../../../node/index.ts'
+import { fromText } from '../../../base/bytes.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { readOtaJson } from '../../../host/app/runspec.ts'
+import type { Machine, MachineOptions } from '../../../host/machine.ts'
+import type { EraPorts } from '../../../node/eras/ports.ts'
+import { parkedAtStart } from '../../../node/eras/start.ts'
 import type { Ground } from '../ground.ts'
 
 /** Words of the list as verbs of the control stream. */

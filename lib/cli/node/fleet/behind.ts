@@ -1,4 +1,5 @@
-import { releaseOf, toName } from '../../../trust/index.ts'
+import { releaseOf } from '../../../trust/belief/settle.ts'
+import { toName } from '../../../trust/names.ts'
 import type { Around } from '../around.ts'
 
 /** A newer release that the fleet has completed, as peers say and its signed statement tells. */

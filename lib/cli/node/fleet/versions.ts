@@ -1,8 +1,9 @@
-import { toHex } from '../../../base/index.ts'
-import type { Fleet, Part, Share } from '../../../crowd/index.ts'
-import { censusPlatforms } from '../../../rollout/index.ts'
-import { toName, type Believed } from '../../../trust/index.ts'
-import { amount, escapeText, table } from '../../frame/index.ts'
+import { toHex } from '../../../base/bytes.ts'
+import type { Fleet, Part, Share } from '../../../crowd/sets/fleet.ts'
+import { censusPlatforms } from '../../../rollout/say/census.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { toName } from '../../../trust/names.ts'
+import { amount, escapeText, table } from '../../frame/text.ts'
 import type { Around } from '../around.ts'
 
 /** A share with a name people know; shares and their 95 % half widths in ppm. */

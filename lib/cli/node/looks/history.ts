@@ -1,6 +1,9 @@
-import { unreachable, type Bytes, type Code } from '../../../base/index.ts'
-import { EDGES } from '../../../cutover/index.ts'
-import { decodeJournal, type JournalLine } from '../../../records/index.ts'
+import { unreachable } from '../../../base/assert.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/codes.ts'
+import { EDGES } from '../../../cutover/edges/names.ts'
+import type { JournalLine } from '../../../records/journal-line.ts'
+import { decodeJournal } from '../../../records/journal.ts'
 import { reasonText } from '../words/reasons.ts'
 
 /** One thing a node did, in words. */

@@ -1,4 +1,4 @@
-import type { Command } from '../../frame/index.ts'
+import type { Command } from '../../frame/program.ts'
 
 /** Commands that look and change nothing. */
 export const looks: readonly Command[] = [

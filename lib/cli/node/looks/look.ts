@@ -1,9 +1,10 @@
 import { join } from 'node:path'
-import { isOtaError, OtaError } from '../../../base/index.ts'
-import { callDaemon } from '../../../control/index.ts'
-import { realDisk } from '../../../host/index.ts'
-import type { Context, Outcome, Value } from '../../frame/index.ts'
-import { escapeText, formatTime, table } from '../../frame/index.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { callDaemon } from '../../../control/client.ts'
+import { realDisk } from '../../../host/disk.ts'
+import type { Value } from '../../frame/output.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText, formatTime, table } from '../../frame/text.ts'
 import { fleetLines, type FleetView } from '../fleet/versions.ts'
 import { historyOf } from './history.ts'
 import { controlSocket, homeOf } from '../home.ts'
@@ -72,7 +73,8 @@ export async function history(context: Context): Promise<Outcome> {
 /** Labels of the releases that this home still knows; "" for others. */
 async function labels(home: string): Promise<(release: string | null) => string> {
   const { readBelief } = await import('../offline/belief.ts')
-  const { fromName, releaseOf } = await import('../../../trust/index.ts')
+  const { fromName } = await import('../../../trust/names.ts')
+  const { releaseOf } = await import('../../../trust/belief/settle.ts')
   const believed = await readBelief(realDisk(), home).then(
     (authority) => authority?.believed ?? null,
     (error: unknown) => {

@@ -1,15 +1,10 @@
-import { Authority } from '../../../authority/index.ts'
-import {
-  equal,
-  isOtaError,
-  isZero,
-  OtaError,
-  toText,
-  type Bytes,
-  type Disk
-} from '../../../base/index.ts'
-import { decodeStatement } from '../../../records/index.ts'
-import { parseJoin, statementId, type Join } from '../../../trust/index.ts'
+import { Authority } from '../../../authority/authority.ts'
+import { equal, isZero, toText, type Bytes } from '../../../base/bytes.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { decodeStatement } from '../../../records/authority/statement.ts'
+import { statementId } from '../../../trust/ids.ts'
+import { parseJoin, type Join } from '../../../trust/join.ts'
 import { readOnly } from './read-only.ts'
 
 /**

@@ -1,7 +1,9 @@
-import { equal, type Bytes } from '../../../base/index.ts'
-import type { Artifact, CoreRef } from '../../../records/index.ts'
-import type { Believed } from '../../../trust/index.ts'
-import { escapeText, formatSize, type Value } from '../../frame/index.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import type { Artifact, CoreRef } from '../../../records/authority/release.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { formatSize } from '../../../base/units.ts'
+import type { Value } from '../../frame/output.ts'
+import { escapeText } from '../../frame/text.ts'
 
 /** Bytes of one tree of a release that are whole in what was judged. */
 export interface Held {

@@ -1,4 +1,4 @@
-import type { Command } from '../../frame/index.ts'
+import type { Command } from '../../frame/program.ts'
 
 /** Commands that do without network, and without daemon; what they need is loaded late. */
 export const offline: readonly Command[] = [

@@ -1,26 +1,25 @@
-import { equal, isOtaError, type Bytes, type Code } from '../../../base/index.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/codes.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { decodeMembership } from '../../../records/authority/membership.ts'
+import type { RoleName } from '../../../records/authority/roles.ts'
+import { decodeEvidence } from '../../../records/evidence/envelope.ts'
+import type { Evidence } from '../../../records/evidence/evidence.ts'
 import {
   cardCanonical,
   decodeCard,
-  decodeEvidence,
   decodeInviteFile,
-  decodeMembership,
-  type Evidence,
-  type InviteFile,
-  type RoleName
-} from '../../../records/index.ts'
-import {
-  hasKey,
-  inviteFault,
-  membersOf,
-  statementId,
-  toShortName,
-  verify,
-  verifyEvidence,
-  verifyMembership,
-  type Believed
-} from '../../../trust/index.ts'
-import { escapeText } from '../../frame/index.ts'
+  type InviteFile
+} from '../../../records/people.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { hasKey, membersOf } from '../../../trust/belief/quorum.ts'
+import { statementId } from '../../../trust/ids.ts'
+import { inviteFault } from '../../../trust/invites.ts'
+import { verify } from '../../../trust/keys.ts'
+import { verifyMembership } from '../../../trust/membership.ts'
+import { toShortName } from '../../../trust/names.ts'
+import { verifyEvidence } from '../../../trust/sign.ts'
+import { escapeText } from '../../frame/text.ts'
 import type { Paper } from './papers.ts'
 import type { Row } from './row.ts'
 

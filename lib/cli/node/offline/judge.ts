@@ -1,25 +1,21 @@
-import { compare, equal, isOtaError, isZero, toHex, type Bytes } from '../../../base/index.ts'
+import { compare, equal, isZero, toHex, type Bytes } from '../../../base/bytes.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { decodeBody } from '../../../records/authority/body.ts'
+import { decodeEntry, normaliseEntries } from '../../../records/authority/entries.ts'
 import {
-  decodeBody,
-  decodeEntry,
   decodeStatement,
   encodeStatement,
-  normaliseEntries,
   STATEMENT,
   type Body,
   type Statement
-} from '../../../records/index.ts'
-import {
-  believeNothing,
-  judgeOffline,
-  networkIdOf,
-  statementId,
-  toShortName,
-  verify,
-  type Believed,
-  type Judgement
-} from '../../../trust/index.ts'
-import { escapeText } from '../../frame/index.ts'
+} from '../../../records/authority/statement.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { believeNothing } from '../../../trust/belief/settle.ts'
+import { networkIdOf, statementId } from '../../../trust/ids.ts'
+import { judgeOffline, type Judgement } from '../../../trust/intake/offline.ts'
+import { verify } from '../../../trust/keys.ts'
+import { toShortName } from '../../../trust/names.ts'
+import { escapeText } from '../../frame/text.ts'
 import { judgeOther, labelOf } from './judge-other.ts'
 import { idInName, type Paper } from './papers.ts'
 import type { Row } from './row.ts'

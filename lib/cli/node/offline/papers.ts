@@ -1,24 +1,14 @@
-import {
-  equal,
-  fromHex,
-  fromText,
-  isOtaError,
-  MIB,
-  OtaError,
-  toText,
-  withoutMark,
-  type Bytes,
-  type Code,
-  type Disk
-} from '../../../base/index.ts'
-import {
-  bundleTag,
-  decodeAnswer,
-  mirrorTag,
-  type Answer,
-  type CoreRef
-} from '../../../records/index.ts'
-import { fromLongName, fromName, toName } from '../../../trust/index.ts'
+import { equal, fromHex, fromText, toText, type Bytes } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/codes.ts'
+import { isOtaError, OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import { withoutMark } from '../../../base/typed.ts'
+import { MIB } from '../../../base/units.ts'
+import type { CoreRef } from '../../../records/authority/release.ts'
+import { bundleTag } from '../../../records/bundle.ts'
+import { mirrorTag } from '../../../records/mirror.ts'
+import { decodeAnswer, type Answer } from '../../../records/people.ts'
+import { fromLongName, fromName, toName } from '../../../trust/names.ts'
 
 /** One file of a folder of statements, or a dump of feeds: a node keeps at most 8 MiB. */
 const fileBytesMost = 16 * MIB
@@ -125,7 +115,8 @@ async function begins(disk: Disk, path: string, tag: Bytes): Promise<boolean> {
 
 /** It is read whole, its cores too: one that is damaged has no paper that counts. */
 async function readCarried(disk: Disk, path: string, source: string): Promise<Read> {
-  const { readBundle, readMirror } = await import('../../../feed/index.ts')
+  const { readBundle } = await import('../../../feed/bundle/read.ts')
+  const { readMirror } = await import('../../../feed/mirror/read.ts')
   try {
     const isFolder = (await disk.stat(path))?.type === 'folder'
     const carried = await (isFolder ? readMirror : readBundle)(disk, path, { network: null })

@@ -1,4 +1,4 @@
-import type { Disk } from '../../../base/index.ts'
+import type { Disk } from '../../../base/ports.ts'
 
 const nothing = async (): Promise<void> => {
   // whoever only looks leaves everything as it is

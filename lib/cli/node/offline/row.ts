@@ -1,4 +1,5 @@
-import type { Bytes, Code } from '../../../base/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import type { Code } from '../../../base/codes.ts'
 
 /** What became of one paper. */
 export interface Row {

@@ -1,7 +1,12 @@
-import { encodeManifest, scanTree, treeDigest } from '../../../artifact/index.ts'
-import { equal, OtaError, type Bytes, type Disk } from '../../../base/index.ts'
-import type { Artifact } from '../../../records/index.ts'
-import { toShortName, type Believed, type KnownRelease } from '../../../trust/index.ts'
+import { encodeManifest, treeDigest } from '../../../artifact/manifest.ts'
+import { scanTree } from '../../../artifact/scan.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import type { Artifact } from '../../../records/authority/release.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { toShortName } from '../../../trust/names.ts'
 import { idInName } from './papers.ts'
 
 /** A version folder: what it is, and the releases that have exactly this tree. */

@@ -1,16 +1,12 @@
 import { resolve } from 'node:path'
-import { OtaError, type Disk } from '../../../base/index.ts'
-import { believeNothing, formatJoin, parseJoin, type Believed } from '../../../trust/index.ts'
-import {
-  amount,
-  escapeText,
-  formatTime,
-  table,
-  type Context,
-  type Outcome,
-  type Output,
-  type Value
-} from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { believeNothing } from '../../../trust/belief/settle.ts'
+import { formatJoin, parseJoin } from '../../../trust/join.ts'
+import type { Output, Value } from '../../frame/output.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount, escapeText, formatTime, table } from '../../frame/text.ts'
 import { homeOf } from '../home.ts'
 import { readBelief } from './belief.ts'
 import { heldBy, heldData, heldLines, type Held } from './held.ts'
@@ -25,7 +21,7 @@ import { isTree, judgeTree } from './tree.ts'
  */
 export async function verify(context: Context): Promise<Outcome> {
   // Loaded when asked for: the launcher shares this table and must stay small.
-  const { realDisk } = await import('../../../host/index.ts')
+  const { realDisk } = await import('../../../host/disk.ts')
   const disk = realDisk()
   const path = resolve(context.args[0] ?? '')
   if (await isTree(disk, path)) return await verifyTree(context, disk, path)

@@ -1,5 +1,5 @@
 import { join, resolve } from 'node:path'
-import { noLocalApp, type LocalApp } from '../../../host/index.ts'
+import { noLocalApp, type LocalApp } from '../../../host/app/runspec.ts'
 import type { NodeConfig } from '../config/schema.ts'
 
 /**

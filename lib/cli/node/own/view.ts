@@ -1,5 +1,5 @@
-import type { ReleaseView, StatusView } from '../../../node/index.ts'
-import { escapeText } from '../../frame/index.ts'
+import type { ReleaseView, StatusView } from '../../../node/views.ts'
+import { escapeText } from '../../frame/text.ts'
 
 /** The daemon as an app of its own network, as `status` of the node tells it. */
 export interface OwnView {

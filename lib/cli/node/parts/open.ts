@@ -1,17 +1,20 @@
 import { join } from 'node:path'
-import { OtaError, type Disk } from '../../../base/index.ts'
-import { ControlServer, type Controlled } from '../../../control/index.ts'
-import {
-  Machine,
-  socketPath,
-  type AppUser,
-  type LocalApp,
-  type MachineOptions,
-  type ReleaseFacts
-} from '../../../host/index.ts'
-import { runningOf } from '../../../gossip/index.ts'
-import { Node, Readings, Said, type NodeOptions, type NodeParts } from '../../../node/index.ts'
-import { fromName, releaseOf } from '../../../trust/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Disk } from '../../../base/ports.ts'
+import type { Controlled } from '../../../control/api.ts'
+import { ControlServer } from '../../../control/server.ts'
+import type { LocalApp } from '../../../host/app/runspec.ts'
+import { socketPath } from '../../../host/launcher/socket-path.ts'
+import { Machine, type MachineOptions } from '../../../host/machine.ts'
+import type { ReleaseFacts } from '../../../host/performer.ts'
+import type { AppUser } from '../../../host/rights/user.ts'
+import { runningOf } from '../../../gossip/versions/running.ts'
+import { Said } from '../../../authority/said.ts'
+import { Node } from '../../../node/node.ts'
+import type { NodeOptions, NodeParts } from '../../../node/ports.ts'
+import { Readings } from '../../../node/readings.ts'
+import { releaseOf } from '../../../trust/belief/settle.ts'
+import { fromName } from '../../../trust/names.ts'
 import { VERSION } from '../../version.ts'
 import { Bundles } from '../bundle/daemon.ts'
 import { platform, shelfOf } from '../bundle/shelf.ts'
@@ -116,7 +119,7 @@ function lookerAt(disk: Disk, machine: Machine, user: AppUser | null): Around['m
 
 /** Builds releases from their source; loaded where the operator asks for that. */
 async function builderOn(disk: Disk): Promise<NonNullable<NodeParts['builder']>> {
-  const { SourceBuilder } = await import('../../../host/index.ts')
+  const { SourceBuilder } = await import('../../../host/source/builder.ts')
   return new SourceBuilder(disk)
 }
 

@@ -1,4 +1,4 @@
-import type { Code } from '../../../base/index.ts'
+import type { Code } from '../../../base/codes.ts'
 
 /** What a code means for this node and what helps, in one sentence each, for `status`. */
 const sentences: Partial<Readonly<Record<Code, string>>> = {

@@ -1,4 +1,4 @@
-import { amount, escapeText, formatTime } from '../../frame/index.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
 import type { BehindView } from '../fleet/behind.ts'
 
 /** What the fleet runs that this node does not, and how to get it. */

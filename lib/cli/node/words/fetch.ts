@@ -1,6 +1,7 @@
-import { SECOND } from '../../../base/index.ts'
-import type { FetchView } from '../../../node/index.ts'
-import { amount, escapeText, formatDuration, formatSize } from '../../frame/index.ts'
+import { SECOND, formatSize } from '../../../base/units.ts'
+import type { FetchView } from '../../../node/views.ts'
+import { amount, escapeText } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 
 /** How far a fetch is, as `4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left`. */
 export function fetchText(view: FetchView): string {

@@ -1,5 +1,6 @@
-import { OtaError } from '../../../base/index.ts'
-import { parseMoment, type Command, type Context, type Outcome } from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Command, Context, Outcome } from '../../frame/program.ts'
+import { parseMoment } from '../../frame/units.ts'
 import { looks } from '../looks/index.ts'
 
 /** Commands that ask the daemon of a home, or give it an operator's word. */

@@ -1,6 +1,7 @@
-import type { Limited, LimitsView } from '../../../host/index.ts'
-import { showParam } from '../../../records/index.ts'
-import { escapeText, formatSize } from '../../frame/index.ts'
+import type { Limited, LimitsView } from '../../../host/rights/limits.ts'
+import { showParam } from '../../../records/ota-json/params.ts'
+import { formatSize } from '../../../base/units.ts'
+import { escapeText } from '../../frame/text.ts'
 import type { MachineView } from '../machine.ts'
 import type { ParamsChange, ParamsInForce } from '../params.ts'
 

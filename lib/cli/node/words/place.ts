@@ -1,8 +1,11 @@
-import { concat, equal, fromHex, isOtaError, toHex } from '../../../base/index.ts'
-import { placeOf } from '../../../crowd/index.ts'
-import type { DrawView, PlaceView, WhyView } from '../../../node/index.ts'
-import { checkProof, fromName, seedOf } from '../../../trust/index.ts'
-import { escapeText, formatShare } from '../../frame/index.ts'
+import { concat, equal, fromHex, toHex } from '../../../base/bytes.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { placeOf } from '../../../crowd/draws.ts'
+import type { DrawView, PlaceView, WhyView } from '../../../node/views.ts'
+import { checkProof, seedOf } from '../../../trust/draw.ts'
+import { fromName } from '../../../trust/names.ts'
+import { escapeText } from '../../frame/text.ts'
+import { formatShare } from '../../frame/units.ts'
 
 /** What came of computing a place again from what the daemon showed, and from nothing else. */
 export interface PlaceCheck {

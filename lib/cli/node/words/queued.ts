@@ -1,5 +1,5 @@
-import type { QueuedView } from '../../../node/index.ts'
-import { escapeText } from '../../frame/index.ts'
+import type { QueuedView } from '../../../node/views.ts'
+import { escapeText } from '../../frame/text.ts'
 
 /** A release that waits for the end of a rollout, in one line. */
 export function queuedText({ release, label, text }: QueuedView): string {

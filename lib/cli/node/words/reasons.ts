@@ -1,4 +1,4 @@
-import type { Reason } from '../../../cutover/index.ts'
+import type { Reason } from '../../../cutover/reasons.ts'
 
 /** Why a release was left or put aside, by its name in the journal. */
 const words: Readonly<Record<Reason, string>> = {

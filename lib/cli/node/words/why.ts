@@ -1,5 +1,5 @@
-import type { WhyView } from '../../../node/index.ts'
-import { escapeText } from '../../frame/index.ts'
+import type { WhyView } from '../../../node/views.ts'
+import { escapeText } from '../../frame/text.ts'
 import type { ParamsChange } from '../params.ts'
 import { changeLines } from './machine.ts'
 import { placeLines } from './place.ts'

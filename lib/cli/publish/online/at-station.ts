@@ -1,7 +1,9 @@
-import { SECOND, type Log } from '../../../base/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import type { Desk } from '../../../publish/index.ts'
-import { amount, type Context } from '../../frame/index.ts'
+import type { Log } from '../../../base/ports.ts'
+import { SECOND } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { Context } from '../../frame/program.ts'
+import { amount } from '../../frame/text.ts'
 import type { Network } from './network.ts'
 import { Station, pause } from './station.ts'
 

@@ -1,7 +1,9 @@
-import { HOUR, fromText, toText } from '../../../base/index.ts'
-import type { Desk } from '../../../publish/index.ts'
-import type { Believed } from '../../../trust/index.ts'
-import { amount, formatDuration } from '../../frame/index.ts'
+import { fromText, toText } from '../../../base/bytes.ts'
+import { HOUR } from '../../../base/units.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { amount } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 
 /** A census older than this says nothing about the fleet of today. */
 const FRESH_MS = 3 * HOUR

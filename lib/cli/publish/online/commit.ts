@@ -1,26 +1,26 @@
-import { OtaError, SECOND, MINUTE, equal, isZero, toHex, type Bytes } from '../../../base/index.ts'
-import type { Authority } from '../../../authority/index.ts'
+import { equal, isZero, toHex, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { SECOND, MINUTE } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { normaliseEntries } from '../../../records/authority/entries.ts'
+import { encodeStatement, type Entry } from '../../../records/authority/statement.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import type { Desk } from '../../../publish/desk.ts'
 import {
-  encodeStatement,
-  normaliseEntries,
-  type Entry,
-  type Trust
-} from '../../../records/index.ts'
-import {
-  demandComplete,
   endedByEpoch,
   idleAnswers,
   improvedReleases,
   lapsingEras,
-  nameOf,
   refuseOrphans,
-  tally,
-  type Desk,
-  type Draft,
   type Taken
-} from '../../../publish/index.ts'
-import { admit, formatJoin, type Believed, type Verdict } from '../../../trust/index.ts'
-import { amount, escapeText, type Context, type Outcome } from '../../frame/index.ts'
+} from '../../../publish/drafts/orphans.ts'
+import { nameOf, type Draft } from '../../../publish/papers/request.ts'
+import { demandComplete, tally } from '../../../publish/tally.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { admit, type Verdict } from '../../../trust/intake/admit.ts'
+import { formatJoin } from '../../../trust/join.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 import {
   needAuthority,
   openAuthority,

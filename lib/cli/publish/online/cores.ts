@@ -1,21 +1,15 @@
-import { OtaError, equal, toHex, type Bytes } from '../../../base/index.ts'
-import { packTree } from '../../../artifact/index.ts'
-import {
-  dropPatchFile,
-  forgetPack,
-  forgetSource,
-  keptPatches,
-  knownFolder,
-  sourceCore,
-  type Desk
-} from '../../../publish/index.ts'
-import type { Artifact, CoreRef, Source } from '../../../records/index.ts'
-import {
-  admittedReleases,
-  compareOrder,
-  type Believed,
-  type KnownRelease
-} from '../../../trust/index.ts'
+import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { packTree } from '../../../artifact/pack.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { forgetPack, knownFolder } from '../../../publish/pack.ts'
+import { dropPatchFile, keptPatches } from '../../../publish/patches/cache.ts'
+import { sourceCore } from '../../../publish/source-core.ts'
+import { forgetSource } from '../../../publish/source.ts'
+import type { Artifact, CoreRef, Source } from '../../../records/authority/release.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { admittedReleases, compareOrder } from '../../../trust/belief/order.ts'
 import type { Station } from './station.ts'
 
 /** The publisher keeps the cores of so many releases of each channel. */

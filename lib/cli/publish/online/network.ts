@@ -1,7 +1,9 @@
-import { OtaError, slipText } from '../../../base/index.ts'
-import { parseHostPort, type HostPort } from '../../../gossip/index.ts'
-import type { Desk } from '../../../publish/index.ts'
-import { readToml, type Context } from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { slipText } from '../../../base/typed.ts'
+import { parseHostPort, type HostPort } from '../../../gossip/door/address.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { Context } from '../../frame/program.ts'
+import { readToml } from '../../frame/toml.ts'
 import { identityOf, readInvite, type Identity } from '../../node/identity.ts'
 import { absolute } from '../desk.ts'
 

@@ -1,5 +1,5 @@
-import type { Authority } from '../../../authority/index.ts'
-import type { Desk } from '../../../publish/index.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Desk } from '../../../publish/desk.ts'
 import type { Shelf } from '../../node/bundle/ports.ts'
 import type { Station } from './station.ts'
 

@@ -1,22 +1,18 @@
-import { alloc, equal, toHex } from '../../../base/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import type { Attestations, Brakes, Claim, Freshness } from '../../../crowd/index.ts'
-import { assentView, type AssentView } from '../../../node/index.ts'
-import type { Desk } from '../../../publish/index.ts'
-import { ROLE } from '../../../records/index.ts'
-import {
-  decide,
-  emptyMemory,
-  type DecideInput,
-  type RolloutMemory,
-  type RolloutView
-} from '../../../rollout/index.ts'
-import {
-  admittedReleases,
-  refusals,
-  type Believed,
-  type KnownRelease
-} from '../../../trust/index.ts'
+import { alloc, equal, toHex } from '../../../base/bytes.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Attestations, Brakes, Claim, Freshness } from '../../../crowd/acts/types.ts'
+import { assentView } from '../../../node/assent/view.ts'
+import type { AssentView } from '../../../node/views.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { ROLE } from '../../../records/authority/roles.ts'
+import { decide } from '../../../rollout/decide/decide.ts'
+import type { RolloutView } from '../../../rollout/decide/decision.ts'
+import type { DecideInput } from '../../../rollout/decide/input.ts'
+import { emptyMemory, type RolloutMemory } from '../../../rollout/decide/memory.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { admittedReleases } from '../../../trust/belief/order.ts'
+import { refusals } from '../../../trust/views/permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { Station } from './station.ts'
 

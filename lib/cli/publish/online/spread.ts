@@ -1,8 +1,11 @@
-import { MINUTE, OtaError, SECOND } from '../../../base/index.ts'
-import { aheadMsMax } from '../../../crowd/index.ts'
-import type { Desk } from '../../../publish/index.ts'
-import type { Evidence } from '../../../records/index.ts'
-import { amount, formatDuration, type Context } from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { MINUTE, SECOND } from '../../../base/units.ts'
+import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { Evidence } from '../../../records/evidence/evidence.ts'
+import type { Context } from '../../frame/program.ts'
+import { amount } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { waitUntil, type Station } from './station.ts'
 
 const WAIT_MS = MINUTE

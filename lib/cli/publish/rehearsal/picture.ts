@@ -1,6 +1,6 @@
-import { PPM } from '../../../base/index.ts'
-import type { Point, Story } from '../../../sim/index.ts'
-import { formatDuration } from '../../frame/index.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Point, Story } from '../../../sim/story.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { binned } from './bins.ts'
 
 const columns = 60

@@ -1,6 +1,8 @@
 import { join } from 'node:path'
-import { runApart } from '../../../host/index.ts'
-import { World, type Story, type WorldOptions } from '../../../sim/index.ts'
+import { runApart } from '../../../host/work/apart.ts'
+import type { WorldOptions } from '../../../sim/options.ts'
+import type { Story } from '../../../sim/story.ts'
+import { World } from '../../../sim/world.ts'
 
 /** Fleets from here on are played in a thread of their own. */
 const largeNodes = 100_000

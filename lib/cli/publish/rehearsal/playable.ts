@@ -1,6 +1,8 @@
-import { alloc } from '../../../base/index.ts'
-import { endorserOf, withAssent, type Policy } from '../../../records/index.ts'
-import { compilePlan, type FindRelease } from '../../../rollout/index.ts'
+import { alloc } from '../../../base/bytes.ts'
+import { endorserOf, withAssent } from '../../../records/authority/assent.ts'
+import type { Policy } from '../../../records/authority/policy.ts'
+import type { FindRelease } from '../../../rollout/plan/file-who.ts'
+import { compilePlan } from '../../../rollout/plan/presets.ts'
 
 /** A plan as a fleet that exists only here can play it. */
 export interface Playable {

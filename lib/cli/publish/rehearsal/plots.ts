@@ -1,5 +1,5 @@
-import { DAY, HOUR, MINUTE } from '../../../base/index.ts'
-import type { Story } from '../../../sim/index.ts'
+import { DAY, HOUR, MINUTE } from '../../../base/units.ts'
+import type { Story } from '../../../sim/story.ts'
 import { binned } from './bins.ts'
 import { roundAbove } from './picture.ts'
 

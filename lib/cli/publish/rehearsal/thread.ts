@@ -1,5 +1,7 @@
-import { ownThread } from '../../../host/index.ts'
-import { World, type Story, type WorldOptions } from '../../../sim/index.ts'
+import { ownThread } from '../../../host/work/apart.ts'
+import type { WorldOptions } from '../../../sim/options.ts'
+import type { Story } from '../../../sim/story.ts'
+import { World } from '../../../sim/world.ts'
 
 /** Plays one large fleet, and says after each hour of it how far it is, in ms. */
 const { given, say, end } = ownThread()

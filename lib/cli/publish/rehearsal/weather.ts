@@ -1,7 +1,12 @@
-import { OtaError, PPM, unreachable } from '../../../base/index.ts'
-import type { Tiers } from '../../../crowd/index.ts'
-import type { Effect, Lie, Partition, ShadowFate } from '../../../sim/index.ts'
-import { formatShare, parseDuration, parseShare, type Flags } from '../../frame/index.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Tiers } from '../../../crowd/bands.ts'
+import type { Effect } from '../../../sim/fate.ts'
+import type { Lie } from '../../../sim/liars.ts'
+import type { Partition, ShadowFate } from '../../../sim/options.ts'
+import type { Flags } from '../../frame/flags.ts'
+import { formatShare, parseDuration, parseShare } from '../../frame/units.ts'
 
 /** What happens to a rehearsed fleet beside the release itself. */
 export interface Weather {

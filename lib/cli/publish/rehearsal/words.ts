@@ -1,6 +1,9 @@
-import { PPM } from '../../../base/index.ts'
-import type { Effect, Moment, Story, Summary } from '../../../sim/index.ts'
-import { amount, formatDuration, formatShare } from '../../frame/index.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Effect } from '../../../sim/fate.ts'
+import type { Moment, Story } from '../../../sim/story.ts'
+import type { Summary } from '../../../sim/summary.ts'
+import { amount } from '../../frame/text.ts'
+import { formatDuration, formatShare } from '../../frame/units.ts'
 
 /** How one play ended: `halted in stage 1 of 18 after 4.1 h`. */
 export function endingWords({ ending, stage, stages, endedMs }: Story): string {

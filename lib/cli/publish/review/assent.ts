@@ -1,6 +1,9 @@
-import { PPM } from '../../../base/index.ts'
-import { ballotOf, endorserOf, type Release } from '../../../records/index.ts'
-import { amount, escapeText, formatDuration, formatTime, type Output } from '../../frame/index.ts'
+import { PPM } from '../../../base/units.ts'
+import { ballotOf, endorserOf } from '../../../records/authority/assent.ts'
+import type { Release } from '../../../records/authority/release.ts'
+import type { Output } from '../../frame/output.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 
 /** What others than the signers must say before nodes install it, in words. */
 export function assentLines(out: Output, { policy, head }: Release): readonly string[] {

@@ -1,7 +1,11 @@
-import { toHex, type Bytes } from '../../../base/index.ts'
-import type { Control, Revoke } from '../../../records/index.ts'
-import { releaseOf, type Believed } from '../../../trust/index.ts'
-import { amount, escapeText, formatShare, formatTime, type Output } from '../../frame/index.ts'
+import { toHex, type Bytes } from '../../../base/bytes.ts'
+import type { Control } from '../../../records/authority/control.ts'
+import type { Revoke } from '../../../records/authority/revoke.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { releaseOf } from '../../../trust/belief/settle.ts'
+import type { Output } from '../../frame/output.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
 
 const SAYS: Readonly<Record<Control['action'], string>> = {

@@ -1,7 +1,9 @@
-import { OtaError } from '../../../base/index.ts'
-import type { Era } from '../../../records/index.ts'
-import { isTooSoon, type EraPlan, type Readiness } from '../../../rollout/index.ts'
-import { amount, escapeText, formatDuration, formatShare, formatTime } from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Era } from '../../../records/authority/era.ts'
+import type { Readiness } from '../../../rollout/eras/share.ts'
+import { isTooSoon, type EraPlan } from '../../../rollout/eras/table.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { formatDuration, formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
 
 /**

@@ -1,16 +1,15 @@
-import { OtaError, unreachable } from '../../../base/index.ts'
-import type { Trust } from '../../../records/index.ts'
-import {
-  explainTrust,
-  movedKeys,
-  nameOf,
-  reviewRelease,
-  type Desk,
-  type Draft,
-  type OwnBuild
-} from '../../../publish/index.ts'
-import type { Believed } from '../../../trust/index.ts'
-import { amount, escapeText, type Context, type Value } from '../../frame/index.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { explainTrust } from '../../../publish/drafts/found.ts'
+import { movedKeys } from '../../../publish/drafts/rotate.ts'
+import { nameOf, type Draft } from '../../../publish/papers/request.ts'
+import { reviewRelease, type OwnBuild } from '../../../publish/review.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { Value } from '../../frame/output.ts'
+import type { Context } from '../../frame/program.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 import { deskOf, treeAt } from '../desk.ts'
 import { thisPlatform } from '../platform.ts'
 import { controlLines, revokeLines } from './control.ts'

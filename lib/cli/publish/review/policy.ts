@@ -1,6 +1,6 @@
-import { DAY, HOUR, MINUTE, SECOND } from '../../../base/index.ts'
-import type { Difference } from '../../../publish/index.ts'
-import { formatTime } from '../../frame/index.ts'
+import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
+import type { Difference } from '../../../publish/compare.ts'
+import { formatTime } from '../../frame/text.ts'
 
 const units: readonly (readonly [number, string])[] = [
   [DAY, 'd'],

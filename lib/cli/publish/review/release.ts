@@ -1,20 +1,14 @@
-import type { Bytes } from '../../../base/index.ts'
-import {
-  unknownInPolicy,
-  type Artifact,
-  type OtaJson,
-  type Release
-} from '../../../records/index.ts'
-import {
-  hooksOf,
-  type ArtifactReview,
-  type Difference,
-  type Draft,
-  type FileLine,
-  type ParamsReview,
-  type ReleaseReview
-} from '../../../publish/index.ts'
-import { amount, escapeText, formatSize, type Output } from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { unknownInPolicy } from '../../../records/authority/body.ts'
+import type { Artifact, Release } from '../../../records/authority/release.ts'
+import type { OtaJson } from '../../../records/ota-json/types.ts'
+import type { Difference, FileLine } from '../../../publish/compare.ts'
+import type { Draft } from '../../../publish/papers/request.ts'
+import type { ParamsReview } from '../../../publish/params.ts'
+import { hooksOf, type ArtifactReview, type ReleaseReview } from '../../../publish/review.ts'
+import { formatSize } from '../../../base/units.ts'
+import type { Output } from '../../frame/output.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 import { downloadData, downloadLines } from '../cost.ts'
 import { planLine } from '../show.ts'
 import { assentLines } from './assent.ts'

@@ -1,6 +1,8 @@
-import { toHex } from '../../../base/index.ts'
-import type { Recipe, Source } from '../../../records/index.ts'
-import { amount, escapeText, type Output } from '../../frame/index.ts'
+import { toHex } from '../../../base/bytes.ts'
+import type { Source } from '../../../records/authority/release.ts'
+import type { Recipe } from '../../../records/recipe.ts'
+import type { Output } from '../../frame/output.ts'
+import { amount, escapeText } from '../../frame/text.ts'
 
 const DEPENDENCIES_SHOWN = 24
 

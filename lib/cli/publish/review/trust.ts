@@ -1,6 +1,9 @@
-import { equal, toHex } from '../../../base/index.ts'
-import { ROLE, type Ext, type Member, type Role, type Trust } from '../../../records/index.ts'
-import { escapeText, formatTime, table, type Output } from '../../frame/index.ts'
+import { equal, toHex } from '../../../base/bytes.ts'
+import { ROLE, type Member, type Role } from '../../../records/authority/roles.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import type { Ext } from '../../../records/codec/lists.ts'
+import type { Output } from '../../frame/output.ts'
+import { escapeText, formatTime, table } from '../../frame/text.ts'
 
 /** The name of a role by its wire number; `role 9` for one of a later version. */
 export function roleName(role: number): string {

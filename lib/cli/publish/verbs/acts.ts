@@ -1,9 +1,17 @@
-import { HOUR, SECOND, equal, unreachable, type Bytes } from '../../../base/index.ts'
-import type { Kept } from '../../../crowd/index.ts'
-import { labelsOf } from '../../../publish/index.ts'
-import { decodeEvidence, type Evidence } from '../../../records/index.ts'
-import { evidenceId, isLifted, toShortName, type Believed } from '../../../trust/index.ts'
-import { escapeText, formatDuration, type Value } from '../../frame/index.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
+import { HOUR, SECOND } from '../../../base/units.ts'
+import type { Kept } from '../../../crowd/acts/types.ts'
+import { labelsOf } from '../../../publish/drafts/control.ts'
+import { decodeEvidence } from '../../../records/evidence/envelope.ts'
+import type { Evidence } from '../../../records/evidence/evidence.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { evidenceId } from '../../../trust/ids.ts'
+import { toShortName } from '../../../trust/names.ts'
+import { isLifted } from '../../../trust/views/permission.ts'
+import type { Value } from '../../frame/output.ts'
+import { escapeText } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 
 /** Something one key said alone, as `log` and `show` show it. */
 export interface ActView {

@@ -1,29 +1,23 @@
-import { DAY, OtaError, type Bytes } from '../../../base/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import { ROLE, type Evidence, type RoleName, type Trust } from '../../../records/index.ts'
-import {
-  checkBrakeTime,
-  compareBuild,
-  currentTrust,
-  parseReason,
-  readActed,
-  refuseBrake,
-  refuseUntrue,
-  signAttest,
-  signBrake,
-  wipeKey,
-  type Compared,
-  type Desk,
-  type SigningKey
-} from '../../../publish/index.ts'
-import { evidenceId, toShortName, type KnownRelease } from '../../../trust/index.ts'
-import {
-  amount,
-  escapeText,
-  formatDuration,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { DAY } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import type { Evidence } from '../../../records/evidence/evidence.ts'
+import { readActed } from '../../../publish/acts/acted.ts'
+import { compareBuild, refuseUntrue, type Compared } from '../../../publish/acts/attest.ts'
+import { checkBrakeTime, parseReason, refuseBrake } from '../../../publish/acts/brake.ts'
+import { signAttest, signBrake } from '../../../publish/acts/sign.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { wipeKey, type SigningKey } from '../../../publish/papers/keyfile.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { evidenceId } from '../../../trust/ids.ts'
+import { toShortName } from '../../../trust/names.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount, escapeText } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { actorOf, demandYes, openActor } from '../acting.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf, treeAt } from '../desk.ts'

@@ -1,24 +1,21 @@
-import { OtaError, fromText, type Bytes } from '../../../base/index.ts'
-import { fromName, type KnownRelease } from '../../../trust/index.ts'
+import { fromText, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { fromName } from '../../../trust/names.ts'
+import type { Desk } from '../../../publish/desk.ts'
 import {
   draftControl,
-  heldRelease,
-  highestSigned,
   inForce,
-  nameOf,
-  requestOf,
   type ControlOptions,
-  type Desk,
   type InForce
-} from '../../../publish/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import {
-  escapeText,
-  findByName,
-  formatDuration,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
+} from '../../../publish/drafts/control.ts'
+import { heldRelease } from '../../../publish/drafts/propose.ts'
+import { highestSigned } from '../../../publish/papers/journal.ts'
+import { nameOf, requestOf } from '../../../publish/papers/request.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText, findByName } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { needAuthority, releaseNamed } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { floorOf } from './release.ts'

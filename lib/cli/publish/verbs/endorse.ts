@@ -1,14 +1,11 @@
-import { OtaError } from '../../../base/index.ts'
-import {
-  endorserFor,
-  isEndorser,
-  listKeys,
-  signEndorse,
-  type Desk,
-  type SigningKey
-} from '../../../publish/index.ts'
-import type { KnownRelease } from '../../../trust/index.ts'
-import { escapeText, formatDuration, type Context, type Outcome } from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { endorserFor, isEndorser, signEndorse } from '../../../publish/acts/endorse.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { listKeys, type SigningKey } from '../../../publish/papers/keyfile.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText } from '../../frame/text.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { openActor } from '../acting.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf } from '../desk.ts'

@@ -1,26 +1,15 @@
-import { MINUTE, OtaError } from '../../../base/index.ts'
-import {
-  draftAnnounce,
-  draftCancel,
-  draftDate,
-  highestSigned,
-  nameOf,
-  requestOf,
-  usualTerms,
-  type Desk,
-  type Draft
-} from '../../../publish/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import { erasOf, heardFrom, readinessOf, type EraDate, type Heard } from '../../../rollout/index.ts'
-import {
-  escapeText,
-  parseDuration,
-  parseMoment,
-  parseShare,
-  table,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { MINUTE } from '../../../base/units.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { draftAnnounce, draftCancel, draftDate, usualTerms } from '../../../publish/drafts/era.ts'
+import { highestSigned } from '../../../publish/papers/journal.ts'
+import { nameOf, requestOf, type Draft } from '../../../publish/papers/request.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import { heardFrom, readinessOf, type Heard } from '../../../rollout/eras/share.ts'
+import { erasOf, type EraDate } from '../../../rollout/eras/table.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText, table } from '../../frame/text.ts'
+import { parseDuration, parseMoment, parseShare } from '../../frame/units.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { eraData, eraRow } from '../review/era.ts'

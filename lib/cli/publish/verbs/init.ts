@@ -1,22 +1,24 @@
-import { DAY, OtaError } from '../../../base/index.ts'
-import type { Card } from '../../../records/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { DAY } from '../../../base/units.ts'
+import type { Card } from '../../../records/people.ts'
+import type { Desk } from '../../../publish/desk.ts'
 import {
-  createKey,
   explainTrust,
   foundNetwork,
-  listKeys,
-  readCard,
-  requestOf,
-  signDraft,
-  unlockKey,
   warningsOf,
+  type Builder
+} from '../../../publish/drafts/found.ts'
+import { readCard } from '../../../publish/papers/card.ts'
+import {
+  createKey,
+  listKeys,
+  unlockKey,
   wipeKey,
-  type Builder,
-  type Desk,
-  type Draft,
   type SigningKey
-} from '../../../publish/index.ts'
-import type { Context, Outcome } from '../../frame/index.ts'
+} from '../../../publish/papers/keyfile.ts'
+import { requestOf, type Draft } from '../../../publish/papers/request.ts'
+import { signDraft } from '../../../publish/sign.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
 import { refuseOtherNetwork } from '../belief.ts'
 import { deskOf, keyMemory, newPassphrase, writeLine, wrote } from '../desk.ts'
 import { Passphrases, openKey } from '../signer.ts'
@@ -125,7 +127,7 @@ async function newSoloKey(context: Context, desk: Desk, label: string): Promise<
   if (context.dryRun) throw new OtaError('USAGE', `--dry-run makes no key "${label}"`)
   const passphrase = await newPassphrase(context, label)
   try {
-    const { feedKey } = await import('../../../feed/index.ts')
+    const { feedKey } = await import('../../../feed/cores.ts')
     await createKey(desk, {
       label,
       passphrase,

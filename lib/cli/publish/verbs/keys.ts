@@ -1,15 +1,16 @@
-import { OtaError } from '../../../base/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { KeyInfo } from '../../../publish/papers/key-codec.ts'
 import {
   createKey,
   exportKey,
   importKey,
   listKeys,
-  toLine,
-  type Desk,
-  type KeyInfo,
   type NewKey
-} from '../../../publish/index.ts'
-import { table, type Context, type Outcome } from '../../frame/index.ts'
+} from '../../../publish/papers/keyfile.ts'
+import { toLine } from '../../../publish/papers/line.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { table } from '../../frame/text.ts'
 import { deskOf, keyMemory, newPassphrase, writeLine, wrote } from '../desk.ts'
 import { elsewhereFor, readPublicKey } from '../signer.ts'
 
@@ -27,7 +28,7 @@ export async function keysNew(context: Context): Promise<Outcome> {
   const memory = keyMemory(context)
   const elsewhere = await elsewhereOf(context, desk)
   if (context.dryRun) return { data: { label, card: path } }
-  const { feedKey } = await import('../../../feed/index.ts')
+  const { feedKey } = await import('../../../feed/cores.ts')
   const passphrase = await newPassphrase(context, label)
   try {
     const wish = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }

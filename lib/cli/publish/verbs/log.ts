@@ -1,16 +1,14 @@
-import { OtaError, unreachable } from '../../../base/index.ts'
-import { refusals, type AnyKnown, type Believed, type Held } from '../../../trust/index.ts'
-import {
-  amount,
-  escapeText,
-  findByName,
-  formatTime,
-  table,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import { draftFrom, labelsOf, requestOf, type Desk } from '../../../publish/index.ts'
+import { unreachable } from '../../../base/assert.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Believed, Held } from '../../../trust/belief/believed.ts'
+import type { AnyKnown } from '../../../trust/belief/known.ts'
+import { refusals } from '../../../trust/views/permission.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount, escapeText, findByName, formatTime, table } from '../../frame/text.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { labelsOf } from '../../../publish/drafts/control.ts'
+import { draftFrom, requestOf } from '../../../publish/papers/request.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { actsOf, type ActView } from './acts.ts'

@@ -1,28 +1,16 @@
-import { OtaError } from '../../../base/index.ts'
-import { checkPatchMemory } from '../../../host/index.ts'
-import {
-  encodePackFile,
-  findLint,
-  keepPack,
-  lastBases,
-  makePatchCore,
-  missingProgram,
-  namedBases,
-  packFolder,
-  type Base,
-  type Desk,
-  type Earlier,
-  type MissingTree,
-  type Packed,
-  type PatchesMade
-} from '../../../publish/index.ts'
-import {
-  checkOutput,
-  escapeText,
-  parseSize,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { checkPatchMemory } from '../../../host/maker/make.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { findLint } from '../../../publish/lint.ts'
+import { encodePackFile, keepPack, packFolder, type Packed } from '../../../publish/pack.ts'
+import { lastBases, namedBases, type Base, type Earlier } from '../../../publish/patches/bases.ts'
+import { makePatchCore, type PatchesMade } from '../../../publish/patches/make.ts'
+import type { MissingTree } from '../../../publish/patches/trees.ts'
+import { missingProgram } from '../../../publish/started.ts'
+import { checkOutput } from '../../frame/place.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText } from '../../frame/text.ts'
+import { parseSize } from '../../frame/units.ts'
 import { needAuthority, openAuthority, releaseNamed } from '../belief.ts'
 import { absolute, deskOf, treeAt, writePaper, wrote } from '../desk.ts'
 import { lintText, packData, packLines } from '../cost.ts'

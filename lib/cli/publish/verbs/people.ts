@@ -1,11 +1,8 @@
-import {
-  currentTrust,
-  makeInvite,
-  parseLabel,
-  wipeKey,
-  writeInvite
-} from '../../../publish/index.ts'
-import { amount, type Context, type Outcome } from '../../frame/index.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { makeInvite, parseLabel, writeInvite } from '../../../publish/drafts/invite.ts'
+import { wipeKey } from '../../../publish/papers/keyfile.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount } from '../../frame/text.ts'
 import { actorOf, openActor } from '../acting.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf, wrote } from '../desk.ts'

@@ -1,17 +1,16 @@
-import { fromText, OtaError, PPM } from '../../../base/index.ts'
-import type { Policy } from '../../../records/index.ts'
-import { metricsOf, presetFor, withExtras } from '../../../rollout/index.ts'
-import { summarise, type Story, type WorldOptions } from '../../../sim/index.ts'
-import {
-  amount,
-  formatDuration,
-  formatShare,
-  table,
-  typed,
-  withoutFlags,
-  type Context,
-  type Outcome
-} from '../../frame/index.ts'
+import { fromText } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { PPM } from '../../../base/units.ts'
+import type { Policy } from '../../../records/authority/policy.ts'
+import { metricsOf, withExtras } from '../../../rollout/plan/extras.ts'
+import { presetFor } from '../../../rollout/plan/presets.ts'
+import type { WorldOptions } from '../../../sim/options.ts'
+import type { Story } from '../../../sim/story.ts'
+import { summarise } from '../../../sim/summary.ts'
+import { typed, withoutFlags } from '../../frame/hinted.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount, table } from '../../frame/text.ts'
+import { formatDuration, formatShare } from '../../frame/units.ts'
 import { deskOf, writePaper, wrote } from '../desk.ts'
 import { readPlan } from '../plan.ts'
 import { rehearsalPage } from '../rehearsal/page.ts'

@@ -1,22 +1,22 @@
-import { OtaError, SECOND, slipText, typedText, type Bytes } from '../../../base/index.ts'
-import {
-  checkParamsOnly,
-  decodePackFile,
-  highestSigned,
-  knownFolder,
-  proposeRelease,
-  readOtaJson,
-  readSourceFile,
-  requestOf,
-  waitsFor,
-  type Desk,
-  type PackFile,
-  type Proposal
-} from '../../../publish/index.ts'
-import type { Floor, Policy, Release } from '../../../records/index.ts'
-import { leastMs, withFixes } from '../../../rollout/index.ts'
-import type { Believed } from '../../../trust/index.ts'
-import { formatDuration, type Context, type Outcome } from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { slipText, typedText } from '../../../base/typed.ts'
+import { SECOND } from '../../../base/units.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { proposeRelease, waitsFor, type Proposal } from '../../../publish/drafts/propose.ts'
+import { decodePackFile, knownFolder, readOtaJson, type PackFile } from '../../../publish/pack.ts'
+import { highestSigned } from '../../../publish/papers/journal.ts'
+import { requestOf } from '../../../publish/papers/request.ts'
+import { checkParamsOnly } from '../../../publish/params.ts'
+import { readSourceFile } from '../../../publish/source.ts'
+import type { Floor } from '../../../records/authority/head.ts'
+import type { Policy } from '../../../records/authority/policy.ts'
+import type { Release } from '../../../records/authority/release.ts'
+import { leastMs } from '../../../rollout/plan/policy.ts'
+import { withFixes } from '../../../rollout/plan/presets.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { formatDuration } from '../../frame/units.ts'
 import { needAuthority, releaseNamed } from '../belief.ts'
 import { fleetSeen } from '../online/census.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'

@@ -1,17 +1,16 @@
-import { OtaError, equal, toHex, type Bytes } from '../../../base/index.ts'
-import {
-  currentTrust,
-  draftRevoke,
-  keptInvites,
-  readInvite,
-  signDraft,
-  wipeKey,
-  type Desk,
-  type Draft,
-  type Ended
-} from '../../../publish/index.ts'
-import { fromName, type Believed } from '../../../trust/index.ts'
-import { escapeText, findByName, type Context, type Outcome } from '../../frame/index.ts'
+import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { keptInvites, readInvite } from '../../../publish/drafts/invite.ts'
+import { draftRevoke, type Ended } from '../../../publish/drafts/revoke.ts'
+import { wipeKey } from '../../../publish/papers/keyfile.ts'
+import type { Draft } from '../../../publish/papers/request.ts'
+import { signDraft } from '../../../publish/sign.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { fromName } from '../../../trust/names.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText, findByName } from '../../frame/text.ts'
 import { actorOf, demandYes, openActor, waitOf } from '../acting.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf } from '../desk.ts'

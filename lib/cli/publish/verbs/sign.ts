@@ -1,23 +1,19 @@
-import { OtaError, type Bytes } from '../../../base/index.ts'
-import { encodeAnswer, type Entry, type Trust } from '../../../records/index.ts'
-import {
-  demandComplete,
-  hasPart,
-  isNamedDrawer,
-  keysFor,
-  nameOf,
-  readAnswers,
-  shortest,
-  signDraft,
-  tally,
-  wipeKey,
-  type Answers,
-  type Desk,
-  type Draft,
-  type KeyInfo
-} from '../../../publish/index.ts'
-import { releaseOf, type Believed, type KnownRelease } from '../../../trust/index.ts'
-import { amount, type Context, type Outcome } from '../../frame/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import type { Entry } from '../../../records/authority/statement.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import { encodeAnswer } from '../../../records/people.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import type { KeyInfo } from '../../../publish/papers/key-codec.ts'
+import { wipeKey } from '../../../publish/papers/keyfile.ts'
+import { nameOf, readAnswers, type Answers, type Draft } from '../../../publish/papers/request.ts'
+import { hasPart, isNamedDrawer, keysFor, signDraft } from '../../../publish/sign.ts'
+import { demandComplete, shortest, tally } from '../../../publish/tally.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import type { KnownRelease } from '../../../trust/belief/known.ts'
+import { releaseOf } from '../../../trust/belief/settle.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { amount } from '../../frame/text.ts'
 import { demandYes, waitOf } from '../acting.ts'
 import { openAuthority, readDraft, releaseNamed, trustFor, trustNamed } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'

@@ -1,28 +1,19 @@
-import { MINUTE, OtaError, alloc, isOtaError, toHex } from '../../../base/index.ts'
-import type { Pack } from '../../../artifact/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import {
-  buildRelease,
-  buildSource,
-  closeWorkshop,
-  makeBundle,
-  openSource,
-  packBuilt,
-  writeSource,
-  type BundleFrom,
-  type Jail,
-  type Workshop
-} from '../../../host/index.ts'
-import {
-  encodeSourceFile,
-  keepSource,
-  knownBundle,
-  needJail,
-  packSource,
-  type Desk
-} from '../../../publish/index.ts'
-import type { Artifact, Source } from '../../../records/index.ts'
-import { escapeText, formatSize, type Context, type Outcome } from '../../frame/index.ts'
+import { alloc, toHex } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { MINUTE, formatSize } from '../../../base/units.ts'
+import type { Pack } from '../../../artifact/pack.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Jail } from '../../../host/jail/jail.ts'
+import { buildRelease, buildSource, openSource, packBuilt } from '../../../host/source/build.ts'
+import { writeSource } from '../../../host/source/builder.ts'
+import { makeBundle, type BundleFrom } from '../../../host/source/git.ts'
+import { closeWorkshop, type Workshop } from '../../../host/source/workshop.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { knownBundle, needJail, packSource } from '../../../publish/source-core.ts'
+import { encodeSourceFile, keepSource } from '../../../publish/source.ts'
+import type { Artifact, Source } from '../../../records/authority/release.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText } from '../../frame/text.ts'
 import { absolute, deskOf, writePaper, wrote } from '../desk.ts'
 import { atStation } from '../online/at-station.ts'
 import { networkOf } from '../online/network.ts'

@@ -1,22 +1,25 @@
-import { DAY, OtaError, type Bytes } from '../../../base/index.ts'
-import { ROLE, type Card, type RoleName } from '../../../records/index.ts'
+import type { Bytes } from '../../../base/bytes.ts'
+import { OtaError } from '../../../base/errors.ts'
+import { DAY } from '../../../base/units.ts'
+import { ROLE, type RoleName } from '../../../records/authority/roles.ts'
+import type { Card } from '../../../records/people.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { currentTrust } from '../../../publish/drafts/control.ts'
+import { explainTrust, warningsOf } from '../../../publish/drafts/found.ts'
 import {
-  currentTrust,
   dropEverywhere,
-  explainTrust,
-  highestSigned,
   movedKeys,
-  nameOf,
   proposeTrust,
-  readCard,
   replaceSigner,
-  requestOf,
-  warningsOf,
-  type Desk,
   type Rotation
-} from '../../../publish/index.ts'
-import { formatJoin, fromName, type Believed } from '../../../trust/index.ts'
-import type { Context, Outcome } from '../../frame/index.ts'
+} from '../../../publish/drafts/rotate.ts'
+import { readCard } from '../../../publish/papers/card.ts'
+import { highestSigned } from '../../../publish/papers/journal.ts'
+import { nameOf, requestOf } from '../../../publish/papers/request.ts'
+import type { Believed } from '../../../trust/belief/believed.ts'
+import { formatJoin } from '../../../trust/join.ts'
+import { fromName } from '../../../trust/names.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
 import { needAuthority } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { roleName, trustChanges, trustLines } from '../review/trust.ts'

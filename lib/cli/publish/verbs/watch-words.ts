@@ -1,15 +1,10 @@
-import { DAY } from '../../../base/index.ts'
-import type { Trust } from '../../../records/index.ts'
-import { toShortName } from '../../../trust/index.ts'
-import {
-  amount,
-  escapeText,
-  formatDuration,
-  formatShare,
-  formatTime,
-  type Context,
-  type Value
-} from '../../frame/index.ts'
+import { DAY } from '../../../base/units.ts'
+import type { Trust } from '../../../records/authority/trust.ts'
+import { toShortName } from '../../../trust/names.ts'
+import type { Value } from '../../frame/output.ts'
+import type { Context } from '../../frame/program.ts'
+import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { formatDuration, formatShare } from '../../frame/units.ts'
 import type { Row, Word } from '../online/sight.ts'
 import { planWord } from '../show.ts'
 

@@ -1,16 +1,13 @@
-import { OtaError, SECOND, equal, isOtaError, toHex } from '../../../base/index.ts'
-import type { Authority } from '../../../authority/index.ts'
-import {
-  draftControl,
-  nameOf,
-  readAnswers,
-  requestOf,
-  shortest,
-  tally,
-  type Desk,
-  type Draft
-} from '../../../publish/index.ts'
-import { escapeText, type Context, type Outcome } from '../../frame/index.ts'
+import { equal, toHex } from '../../../base/bytes.ts'
+import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { SECOND } from '../../../base/units.ts'
+import type { Authority } from '../../../authority/authority.ts'
+import type { Desk } from '../../../publish/desk.ts'
+import { draftControl } from '../../../publish/drafts/control.ts'
+import { nameOf, readAnswers, requestOf, type Draft } from '../../../publish/papers/request.ts'
+import { shortest, tally } from '../../../publish/tally.ts'
+import type { Context, Outcome } from '../../frame/program.ts'
+import { escapeText } from '../../frame/text.ts'
 import { needAuthority, releaseNamed } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { atStation } from '../online/at-station.ts'
