@@ -17,6 +17,7 @@ import { CrashPoint } from './files/crash.ts'
 import { Home } from './files/home.ts'
 import { JournalFile, type Notes } from './files/journal-file.ts'
 import type { LauncherEvent, LauncherView } from './launcher/config.ts'
+import { applyOwnership } from './files/ownership.ts'
 import { takeLock } from './files/lock.ts'
 import { findPointer } from './files/pointer.ts'
 import { Outbox } from './outbox.ts'
@@ -212,6 +213,9 @@ export class Machine extends Life {
       this.#options.onLost
     )
     this.#client = this.own(client)
+    if (Object.values(view.slots).every((slot) => slot === null || slot.pid === null)) {
+      await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
+    }
     // One that was started by an earlier version does not know how.
     this.#renews = view.renews === true
     const processes = new Processes(this.#clock, this.#disk, this.#log, {

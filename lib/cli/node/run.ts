@@ -59,7 +59,7 @@ export async function run(context: Context): Promise<Outcome> {
   const words = [script, 'daemon', ...daemonWords(context, home)]
   const log = await logOf(context)
   const program = [process.execPath, ...daemonFlags, ...words]
-  const { user, addresses } = await launched(config)
+  const { user, addresses } = await launched(config, home)
   const own = hasOwn(config) ? { script, version: VERSION } : null
   const exit = await runLauncher({ home, daemon: program, user, addresses, own }, log)
   if (exit === 0) return {}
@@ -70,12 +70,16 @@ export async function run(context: Context): Promise<Outcome> {
 type Launched = Required<Pick<LaunchConfig, 'user' | 'addresses'>>
 
 /** What the launcher itself may be asked for; it takes no word of the daemon for it. */
-async function launched({ app }: NodeConfig): Promise<Launched> {
+async function launched({ app }: NodeConfig, home: string): Promise<Launched> {
   const { addresses } = app
   if (app.user === null) return { user: null, addresses }
   const { findUser } = await import('../../host/rights/user.ts')
   const user = await findUser(app.user)
-  if (process.getuid?.() === 0) return { user, addresses }
+  if (process.getuid?.() === 0) {
+    const { createHome, withHomeAccess } = await import('../../host/rights/access.ts')
+    await createHome(home)
+    return { user: await withHomeAccess(user, home), addresses }
+  }
   throw new OtaError('CONFIG_INVALID', `[app] user = "${app.user}" needs a launcher run by root`, {
     hint: 'run it as root, or leave [app] user out: then app and daemon are one user'
   })

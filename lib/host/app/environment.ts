@@ -10,6 +10,8 @@ export interface Places {
   readonly tmp: string
   /** The file with the parameters in force. */
   readonly params: string
+  /** Folder with a copy of the daemon's Node, if the app user cannot run the original. */
+  readonly nodeFolder?: string
 }
 
 /** What the launcher is asked to start. */
@@ -35,7 +37,7 @@ export function environment(
   const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   return {
     // The Node that runs us comes first: `node` in a start line is found however we were installed.
-    PATH: `${dirname(process.execPath)}:${path}`,
+    PATH: `${places.nodeFolder ?? dirname(process.execPath)}:${path}`,
     HOME: places.state,
     TMPDIR: places.tmp,
     OTA_PROTO: '1',

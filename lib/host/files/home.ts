@@ -6,6 +6,7 @@ import type { Disk } from '../../base/ports.ts'
 import { formatSize } from '../../base/units.ts'
 import { readablePointer, type Pointer, type ReleaseName } from '../../records/pointer.ts'
 import type { Places } from '../app/environment.ts'
+import { provideNode } from '../app/node-runtime.ts'
 import { onDisk } from '../failure.ts'
 import { giveFolder } from '../rights/folders.ts'
 import type { AppUser } from '../rights/user.ts'
@@ -39,6 +40,7 @@ export class Home {
   readonly gens: Generations
   readonly #disk: Disk
   readonly #user: AppUser | null
+  #nodeFolder: string | null = null
 
   /** `user`: whom the app runs as; null: as ourselves. */
   constructor(disk: Disk, path: string, user: AppUser | null = null) {
@@ -92,7 +94,8 @@ export class Home {
       state: join(path, 'state', gen),
       config: join(path, 'config'),
       tmp: join(path, 'tmp', 'app'),
-      params: this.params(release)
+      params: this.params(release),
+      ...(this.#nodeFolder === null ? {} : { nodeFolder: this.#nodeFolder })
     }
   }
 
@@ -116,6 +119,7 @@ export class Home {
     }
     if (user !== null) await giveFolder(join(this.path, 'tmp/app'), user)
     await this.gens.check()
+    if (user !== null) this.#nodeFolder = await provideNode(this.path, user)
   }
 
   /**

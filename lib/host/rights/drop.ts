@@ -4,7 +4,7 @@ import { isAbsolute, join } from 'node:path'
 import { findProgram, systemPath } from '../jail/places.ts'
 import { delegated } from './cgroup.ts'
 import { limitsOf, prlimitWords, type Limits, type LimitsView, type Means } from './limits.ts'
-import type { AppUser } from './user.ts'
+import type { AppUser, HomeMount } from './user.ts'
 
 /** How a program is started with no more rights than it needs. */
 export interface Dropped {
@@ -48,7 +48,22 @@ export function dropRights(
       : [`--reuid=${other.uid}`, `--regid=${other.gid}`, '--clear-groups', '--inh-caps=-all']
   const dropped = [setpriv, ...who, '--no-new-privs', '--', ...words]
   const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
-  return { argv: [...entered, ...dropped], limits, noNewPrivileges: true }
+  const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
+  return { argv: [...entered, ...mounted, ...dropped], limits, noNewPrivileges: true }
+}
+
+/** The mounts are made as root, so they get none of the app's environment. */
+function mountArgv({ unshare, closed, home }: HomeMount): readonly string[] {
+  const mounts = [
+    'umask 022',
+    'cd "$1"',
+    'mount -n -t tmpfs -o nosuid,nodev,mode=0755,size=64k upswell "$0"',
+    'mkdir -p "$1"',
+    'mount -n --no-canonicalize --rbind /proc/self/cwd "$1"'
+  ].join(' && ')
+  const clean = `/usr/bin/env -i PATH=${systemPath}`
+  const script = `${clean} sh -c '${mounts}' "$0" "$1" && shift && exec "$@"`
+  return [unshare, '--mount', '--propagation', 'slave', '/bin/sh', '-c', script, closed, home]
 }
 
 /** Without `setpriv` nothing runs before the drop that could enter the group. */

@@ -6,6 +6,16 @@ export interface AppUser {
   readonly name: string
   readonly uid: number
   readonly gid: number
+  /** Set when the user cannot search a parent folder of the home. */
+  readonly mount?: HomeMount
+}
+
+/** In the app's mount namespace, `closed` is replaced by a folder that holds only the home. */
+export interface HomeMount {
+  /** Path of the `unshare` program. */
+  readonly unshare: string
+  readonly closed: string
+  readonly home: string
 }
 
 /** The largest number that is a user: the one above it means "unchanged" to the system. */
