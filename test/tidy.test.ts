@@ -33,7 +33,11 @@ test('a package enters through one room, and every dependency has a door', (t) =
     readonly dependencies: Readonly<Record<string, string>>
   }
   const doors = new Set(Object.values(rooms).flatMap((room) => room.doors ?? []))
-  const names = Object.keys(manifest.dependencies)
+  // Transitive packages that are listed only to pin their version are never imported.
+  const { ignoreDependencies: pins } = JSON.parse(readFileSync('knip.json', 'utf8')) as {
+    readonly ignoreDependencies: readonly string[]
+  }
+  const names = Object.keys(manifest.dependencies).filter((name) => !pins.includes(name))
   t.alike(
     names.filter((name) => !doors.has(name)),
     [],

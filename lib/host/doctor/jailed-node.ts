@@ -1,0 +1,45 @@
+import { toText } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { MIB, SECOND } from '../../base/units.ts'
+import { runJailed, type Jail } from '../jail/jail.ts'
+import { ownNode } from '../jail/own.ts'
+import { finding, type Finding, type Insisted } from './findings.ts'
+
+const limits = {
+  timeMs: 30 * SECOND,
+  memoryBytes: 2_048 * MIB,
+  tmpBytes: MIB,
+  fileBytes: MIB,
+  outputBytes: MIB,
+  processes: 512
+}
+
+/** Starts Node in the jail the way shadows and hooks do. */
+export async function checkJailedNode(jail: Jail, shadow: Insisted['shadow']): Promise<Finding> {
+  const failed = (reason: string): Finding =>
+    finding(
+      'jail-node',
+      shadow === 'require' ? 'fail' : 'warn',
+      `Node does not run in the jail, which shadows and hooks need: ${reason}`,
+      'run Upswell with a Node under /usr that every user may execute'
+    )
+  const node = await ownNode()
+  try {
+    const end = await runJailed(jail, {
+      argv: ['node', '-p', 'process.version'],
+      cwd: '/tmp',
+      readOnly: node.places,
+      writable: [],
+      env: new Map([['PATH', node.path]]),
+      limits
+    })
+    if (end.exit === 0) {
+      return finding('jail-node', 'ok', `Node ${toText(end.stdout).trim()} runs in the jail`)
+    }
+    const output = toText(end.output).trim().slice(0, 300)
+    return failed(output || (end.signal ?? `exit code ${end.exit}`))
+  } catch (error) {
+    if (!isOtaError(error, 'CANNOT_BUILD')) throw error
+    return failed(error.message)
+  }
+}
