@@ -13,7 +13,7 @@ import { realClock } from '../../lib/host/clock.ts'
 import { realDice } from '../../lib/host/dice.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { JournalFile } from '../../lib/host/files/journal-file.ts'
-import { probeOnce } from '../../lib/host/app/probe.ts'
+import { probeFailure } from '../../lib/host/app/probe.ts'
 import { spawnOrder } from '../../lib/host/app/environment.ts'
 import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 
@@ -136,8 +136,8 @@ test('probes take the expected answer for yes and everything else for no (S89)',
   const clock = realClock()
   const addresses = { http: `127.0.0.1:${port}`, dead: '127.0.0.1:1' }
   const at = { cwd: '/', env: {}, addresses, startedMs: clock.steadyMs() }
-  const ask = async (probe: Parameters<typeof probeOnce>[1]): Promise<boolean> =>
-    await probeOnce(clock, probe, at, 2_000)
+  const ask = async (probe: Parameters<typeof probeFailure>[1]): Promise<boolean> =>
+    (await probeFailure(clock, probe, at, 2_000)) === null
   t.ok(await ask({ tag: 'http', listen: 'http', path: '/ok', expect: 200 }))
   t.absent(await ask({ tag: 'http', listen: 'http', path: '/bad', expect: 200 }))
   t.absent(await ask({ tag: 'http', listen: 'dead', path: '/ok', expect: 200 }))

@@ -85,8 +85,8 @@ const operator: fc.Arbitrary<LocalApp> = fc
       nofile: nullable(fc.integer({ min: 1, max: 4_096 })),
       disk: nullable(fc.integer({ min: 1, max: 2 ** 30 }))
     }),
-    shadow: insistence,
-    phoneHome: insistence,
+    shadow: nullable(insistence),
+    phoneHome: nullable(insistence),
     strike: fc.uniqueArray(fc.constantFrom(...places))
   })
   .map((made): LocalApp => ({ ...noLocalApp, ...made }))
@@ -156,8 +156,8 @@ function isSame(a: unknown, b: unknown): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 
-function rank(wish: string): number {
-  return ranks.indexOf(wish)
+function rank(wish: string | null): number {
+  return ranks.indexOf(wish ?? 'off')
 }
 
 function least(a: number | null, b: number | null): number | null {

@@ -1,7 +1,8 @@
 import { connect } from 'node:net'
+import { unreachable } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
-import { runBounded } from '../bounded.ts'
+import { runBounded, type Ran } from '../bounded.ts'
 import type { AppPrograms } from './programs.ts'
 
 /** How the process to be probed can be reached. */
@@ -16,6 +17,9 @@ export interface Probed {
 }
 
 const answerBytesMax = 4_096
+const excerptMax = 200
+/** How long to wait for the body of an unexpected HTTP response. */
+const bodyWaitMs = 100
 
 /** The status of an HTTP answer that has begun, or null. */
 function statusOf(answer: string): number | null {
@@ -23,72 +27,85 @@ function statusOf(answer: string): number | null {
   return status === undefined ? null : Number(status)
 }
 
-/** Asks once. Anything but the expected answer within `timeoutMs` is no. */
-export async function probeOnce(
+/** Runs a probe once. Null if it passed within `timeoutMs`, else the answer it got. */
+export async function probeFailure(
   clock: Clock,
   probe: Probe,
   at: Probed,
   timeoutMs: number
-): Promise<boolean> {
+): Promise<string | null> {
   switch (probe.tag) {
-    case 'alive':
-      return clock.steadyMs() - at.startedMs >= probe.aliveMs
-    case 'tcp':
-      return await asked(at.addresses[probe.listen], '', timeoutMs, () => true)
-    case 'http': {
-      const request = `GET ${probe.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`
-      return await asked(
-        at.addresses[probe.listen],
-        request,
-        timeoutMs,
-        (answer) => statusOf(answer) === probe.expect
-      )
+    case 'alive': {
+      const isOldEnough = clock.steadyMs() - at.startedMs >= probe.aliveMs
+      return isOldEnough ? null : `running for less than ${probe.aliveMs} ms`
     }
-    case 'command':
-      return await commandSays(probe.run, at, timeoutMs)
+    case 'tcp':
+    case 'http': {
+      const address = at.addresses[probe.listen] ?? probe.listen
+      const http = probe.tag === 'http' ? probe : null
+      const failure = await socketFailure(address, http, timeoutMs)
+      const target = http === null ? `tcp ${address}` : `GET ${address}${http.path}`
+      return failure === null ? null : `${target}: ${failure}`
+    }
+    case 'command': {
+      const bounds = { cwd: at.cwd, env: at.env, timeMs: timeoutMs }
+      const running = at.programs?.run(probe.run, bounds) ?? runBounded(probe.run, bounds)
+      return commandFailure(await running)
+    }
     default:
-      return false
+      return unreachable(probe)
   }
 }
 
-/** Connects, says `request` if any, and judges the first bytes that come back. */
-async function asked(
-  address: string | undefined,
-  request: string,
-  timeoutMs: number,
-  judge: (answer: string) => boolean
-): Promise<boolean> {
-  const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address ?? '') ?? []
-  if (port === '') return false
+/** Only exit code 0 passes (S89). */
+export function commandFailure({ end, said }: Ran): string | null {
+  const output = said.trim() === '' ? '' : `: ${said.trim().slice(-excerptMax)}`
+  if (end.timedOut) return `command timed out${output}`
+  if (end.overflowed) return `command printed too much${output}`
+  if (end.exit === null) return `command was killed by ${end.signal}${output}`
+  return end.exit === 0 ? null : `command exited with code ${end.exit}${output}`
+}
+
+async function socketFailure(
+  address: string,
+  http: Extract<Probe, { tag: 'http' }> | null,
+  timeoutMs: number
+): Promise<string | null> {
+  const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
+  if (port === '') return 'unknown listen address'
   return await new Promise((resolve) => {
     const socket = connect({ host, port: Number(port) })
     let answer = ''
-    const end = (verdict: boolean): void => {
+    let bodyTimer: NodeJS.Timeout | undefined
+    const end = (ifSilent: string | null): void => {
       clearTimeout(timer)
+      clearTimeout(bodyTimer)
       socket.destroy()
-      resolve(verdict)
+      resolve(http === null || answer === '' ? ifSilent : responseFailure(answer, http.expect))
     }
-    const timer = setTimeout(() => end(false), timeoutMs)
-    socket.on('error', () => end(false))
-    socket.on('close', () => end(judge(answer) && request !== ''))
-    socket.on('connect', () => {
-      if (request === '') end(true)
-      else socket.write(request)
+    const timer = setTimeout(() => end(`no answer within ${timeoutMs} ms`), timeoutMs)
+    socket.on('error', (error: NodeJS.ErrnoException) => {
+      end(`${error.syscall ?? 'connect'} ${error.code ?? error.message}`)
     })
-    socket.setEncoding('latin1').on('data', (text: string) => {
+    socket.on('close', () => end('connection closed without an answer'))
+    socket.on('connect', () => {
+      if (http === null) end(null)
+      else socket.write(`GET ${http.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
+    })
+    socket.setEncoding('utf8').on('data', (text: string) => {
       answer += text
-      if (answer.includes('\r\n') || answer.length > answerBytesMax) end(judge(answer))
+      if (statusOf(answer) === http?.expect || answer.length > answerBytesMax) end(null)
+      else if (answer.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
     })
   })
 }
 
-/** Exit 0 is yes; any other number, a signal and a time-out are no (S89). */
-async function commandSays(
-  run: readonly string[],
-  at: Probed,
-  timeoutMs: number
-): Promise<boolean> {
-  const bounds = { cwd: at.cwd, env: at.env, timeMs: timeoutMs }
-  const { end } = await (at.programs?.run(run, bounds) ?? runBounded(run, bounds))
-  return end.exit === 0 && !end.timedOut && !end.overflowed
+function responseFailure(answer: string, expected: number): string | null {
+  const status = statusOf(answer)
+  if (status === expected) return null
+  if (status === null) return `not an HTTP response: ${answer.trim().slice(0, excerptMax)}`
+  const [head = '', body = ''] = answer.split('\r\n\r\n')
+  const isChunked = /^transfer-encoding: *chunked/im.test(head)
+  const text = (isChunked ? (body.split('\r\n')[1] ?? '') : body).trim().slice(0, excerptMax)
+  return `HTTP ${status}, expected ${expected}${text === '' ? '' : `: ${text}`}`
 }

@@ -1,12 +1,13 @@
 import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
-import { probeOnce, type Probed } from './probe.ts'
+import { probeFailure, type Probed } from './probe.ts'
 import type { RunSpec } from './runspec.ts'
 
 export type ProbeNews = 'healthy' | 'unhealthy' | 'start-timeout'
 
 const startLookMs = 100
 const answerMsMax = 5_000
+const notReady = 'the app has not reported that it is ready'
 
 /** What an app says of itself beside its probes; read at each look. */
 export interface Gate {
@@ -38,6 +39,7 @@ export class Prober {
   #looking = false
   #goodLooks = 0
   #stopped = false
+  #failure: string | null = null
 
   constructor(
     clock: Clock,
@@ -54,6 +56,11 @@ export class Prober {
 
   get isHealthy(): boolean {
     return this.#state === 'healthy'
+  }
+
+  /** The answer to the last probe, if it failed. */
+  get failure(): string | null {
+    return this.#failure
   }
 
   /** The app said something: looks at once instead of at the next time. */
@@ -78,15 +85,16 @@ export class Prober {
     this.#looking = true
     const { isReady, isOpen } = this.#gate()
     const asked = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
-    const answers = await Promise.all(
-      asked.map(
-        async (probe) => isReady && (await probeOnce(this.#clock, probe, this.#at, timeoutMs))
+    const failures = await Promise.all(
+      asked.map(async (probe) =>
+        isReady ? await probeFailure(this.#clock, probe, this.#at, timeoutMs) : notReady
       )
     )
     this.#looking = false
     if (this.#stopped) return
     const gate = this.#gate()
-    const isWell = gate.isReady && !gate.isBad && answers.every((answer) => answer)
+    this.#failure = gate.isReady ? (failures.find((one) => one !== null) ?? null) : notReady
+    const isWell = !gate.isBad && this.#failure === null
     this.#goodLooks = isWell ? this.#goodLooks + 1 : 0
     if (!isWell || this.#state !== 'starting' || this.#goodLooks >= gate.looks) this.#judge(isWell)
     // The news may have ended this very prober.

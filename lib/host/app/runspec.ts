@@ -38,8 +38,9 @@ export interface LocalApp {
   /** Between two looks, null: as the release says. */
   readonly healthIntervalMs: number | null
   readonly limits: Limits
-  readonly shadow: Insistence
-  readonly phoneHome: Insistence
+  /** Null: not set by the operator, so the release decides. */
+  readonly shadow: Insistence | null
+  readonly phoneHome: Insistence | null
   /** Destinations of the release's `expect` that count for nothing here. */
   readonly strike: readonly string[]
   /** A migration is never replaced or left out: this node may only refuse the whole release. */
@@ -60,8 +61,8 @@ export const noLocalApp: LocalApp = {
   probes: [],
   healthIntervalMs: null,
   limits: noLimits,
-  shadow: 'prefer',
-  phoneHome: 'prefer',
+  shadow: null,
+  phoneHome: null,
   strike: [],
   migrations: 'run',
   hooks: { dialect: 'upswell', before: null, after: null, timeoutMs: 600_000 }
@@ -281,7 +282,8 @@ function smaller(signed: Limits, local: Limits): Limits {
 }
 
 /** The one of two wishes that asks for more. */
-function stricter(one: Insistence, other: Insistence): Insistence {
+function stricter(one: Insistence, other: Insistence | null): Insistence {
+  if (other === null) return one
   const ranks = ['off', 'prefer', 'require'] as const
   return ranks[Math.max(ranks.indexOf(one), ranks.indexOf(other))] ?? 'require'
 }

@@ -2,7 +2,7 @@ import type { ChildProcess } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
 import { resolve as resolvePath } from 'node:path'
-import { probeOnce, type Probed } from '../app/probe.ts'
+import { commandFailure, probeFailure, type Probed } from '../app/probe.ts'
 import { runBounded } from '../bounded.ts'
 import { realClock } from '../clock.ts'
 import { Channel } from '../launcher/channel.ts'
@@ -22,6 +22,7 @@ import {
   type ShadowOrder,
   type ShadowWord
 } from './order.ts'
+import { failedConnections } from './refused.ts'
 
 const lookMs = 100
 const meterMs = 500
@@ -29,7 +30,7 @@ const backlog = 128
 /** Number of a life below that of any live process. */
 const shadowLife = 0
 
-type Outcome = Pick<InsideEnd, 'answer' | 'reason' | 'why'>
+type Outcome = Pick<InsideEnd, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
 const passed: Outcome = { answer: 'pass', reason: null, why: '' }
 const failed = (reason: InsideReason, why: string): Outcome => ({ answer: 'fail', reason, why })
 const unable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
@@ -45,6 +46,9 @@ export class Inside {
   readonly #bound = new Map<string, string>()
   #readyMs: number | null = null
   #selfCheck: InsideEnd['selfCheck'] = 'silent'
+  #probe: string | null = null
+  /** Failed connections that were health probes, not the app's. */
+  #refusedProbes = 0
   /** The first thing that ends the shadow before its time. */
   #early: Outcome | null = null
   #wake: () => void = () => undefined
@@ -74,12 +78,15 @@ export class Inside {
     }
     watch?.close()
     const [meters, readyMs, selfCheck] = [this.#meter.meters, this.#readyMs, this.#selfCheck]
-    return { ...outcome, meters, seen, readyMs, selfCheck }
+    const refused = failedConnections() - this.#refusedProbes
+    return { ...outcome, meters, seen, readyMs, selfCheck, refused, probe: this.#probe }
   }
 
   async #live(): Promise<Outcome> {
     const missing = this.#missing()
-    if (missing !== null) return unable(`the jail has no program "${missing}"`)
+    if (missing !== null) {
+      return { ...unable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
+    }
     const sockets = this.#bind()
     await this.#choosePorts()
     const { child, channel } = this.#start(sockets)
@@ -146,7 +153,7 @@ export class Inside {
     child.once('exit', (code, signal) => {
       const how = signal === null ? `with ${code}` : `by ${signal}`
       const when = this.#readyMs === null ? 'before it was ready' : 'while it was watched'
-      this.#end(failed('exit', `it ended ${how} ${when}`))
+      this.#end({ ...failed('exit', `it ended ${how} ${when}`), exitCode: code, signal })
     })
     return { child, channel: stream === null ? null : this.#listen(stream) }
   }
@@ -233,20 +240,28 @@ export class Inside {
 
   async #hook(run: readonly string[], { cwd, env }: Probed): Promise<HookEnd> {
     const words = run.map(filler(Object.keys(this.#ports), this.#ports))
-    return (await runBounded(this.#dressed(words), { cwd, env, timeMs: shadowProbeMs })).end
+    const ran = await runBounded(this.#dressed(words), { cwd, env, timeMs: shadowProbeMs })
+    this.#probe = commandFailure(ran)
+    return ran.end
   }
 
   async #isWell(at: Probed): Promise<boolean> {
     const { intervalMs, probes } = this.#order
     const timeoutMs = answerMs(intervalMs)
-    const answers = await Promise.all(
+    const refusedBefore = failedConnections()
+    const failures = await Promise.all(
       probes.map(async (probe) => {
         const dressed =
           probe.tag === 'command' ? { ...probe, run: this.#dressed(probe.run) } : probe
-        return await probeOnce(this.#clock, dressed, at, timeoutMs)
+        return await probeFailure(this.#clock, dressed, at, timeoutMs)
       })
     )
-    return answers.every((answer) => answer)
+    // A command may connect any number of times, so all failures while it ran count as its own.
+    this.#refusedProbes += probes.some(({ tag }) => tag === 'command')
+      ? failedConnections() - refusedBefore
+      : failures.filter((failure) => failure?.endsWith(': connect ECONNREFUSED') === true).length
+    this.#probe = failures.find((failure) => failure !== null) ?? null
+    return this.#probe === null
   }
 
   #probed(startedMs: number): Probed {

@@ -1,5 +1,6 @@
 import type { Insistence } from '../../cutover/state.ts'
 import type { Destination } from '../netwatch/destination.ts'
+import { expects } from '../netwatch/expect.ts'
 import { judgeSeen } from '../netwatch/verdict.ts'
 import type { InsideReason } from './order.ts'
 import type { Answer } from './report.ts'
@@ -10,6 +11,8 @@ export type ShadowReason = InsideReason | 'phone-home' | 'shadow-write'
 export interface Judged {
   readonly shadow: Answer
   readonly phoneHome: Answer
+  /** The release ran, but the result says nothing about it. */
+  readonly inconclusive: boolean
   readonly reason: ShadowReason | null
   readonly why: readonly string[]
   readonly unexpected: readonly Destination[]
@@ -21,6 +24,12 @@ export interface JudgeBy {
   readonly expect: readonly string[]
   /** What the version before tried in its own shadow. */
   readonly before: readonly Destination[]
+  /** Declared destinations that the operator struck; the baseline does not excuse them. */
+  readonly struck?: readonly string[]
+  /** The release had no writable state. */
+  readonly readOnly?: boolean
+  /** The running version in the same jail, if it was tried. */
+  readonly baseline?: ShadowEnd
 }
 
 /**
@@ -30,20 +39,48 @@ export interface JudgeBy {
 export function judgeShadow(end: ShadowEnd, by: JudgeBy): Judged {
   const network = judgeNetwork(end, by)
   const isWritten = end.written.length > 0
-  const fared = isWritten ? 'fail' : end.answer
+  const hasFailed = isWritten || end.answer === 'fail'
+  const doubt = hasFailed ? whyInconclusive(end, by) : null
+  const fared = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
   const shadow: Answer = by.shadow === 'off' ? 'off' : fared
   const why = [
     ...(isWritten ? [`it wrote to the live state: ${end.written.join(', ')}`] : []),
     ...(end.why === '' ? [] : [end.why]),
+    ...(doubt === null ? [] : [doubt]),
     ...(network.why === '' ? [] : [network.why])
   ]
   const reasons: readonly (ShadowReason | null)[] = [
-    isWritten ? 'shadow-write' : null,
+    isWritten && doubt === null ? 'shadow-write' : null,
     network.answer === 'fail' ? 'phone-home' : null,
     shadow === 'fail' ? end.reason : null
   ]
   const reason = reasons.find((one) => one !== null) ?? null
-  return { shadow, phoneHome: network.answer, reason, why, unexpected: network.unexpected }
+  const inconclusive = shadow === 'unavailable' && (hasFailed || end.readyMs !== null)
+  const { answer: phoneHome, unexpected } = network
+  return { shadow, phoneHome, inconclusive, reason, why, unexpected }
+}
+
+/** Why the jail, not the release, may have caused a failure; null if the release is to blame. */
+function whyInconclusive(end: ShadowEnd, { baseline, readOnly }: JudgeBy): string | null {
+  if (end.written.length > 0) {
+    const isUsual = baseline !== undefined && baseline.written.length > 0
+    return isUsual ? 'the running version writes to the live state path too' : null
+  }
+  if (baseline?.answer === 'fail') {
+    return `the running version fails in the same jail too: ${baseline.why}`
+  }
+  if (baseline?.answer === 'unavailable') {
+    return `the running version could not be tried for comparison: ${baseline.why}`
+  }
+  if (end.reason === 'over-limit') return null
+  if (triedToConnect(end)) return 'the app tried to reach a service outside the jail'
+  return readOnly === true ? 'the state was read-only and could not be copied' : null
+}
+
+function triedToConnect({ refused = 0, seen }: ShadowEnd): boolean {
+  if (refused > 0 || (seen?.how === 'count' && seen.packets > 0)) return true
+  // libc looks up the host's own name and asks local daemons without the app needing either.
+  return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
 }
 
 function judgeNetwork(
@@ -54,7 +91,14 @@ function judgeNetwork(
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
   }
-  const verdict = judgeSeen(end.seen, by.expect, by.before)
+  const usual = by.baseline?.seen
+  const isStruck = expects(by.struck ?? [])
+  const known = usual?.destinations.filter((one) => !isStruck(one)) ?? []
+  const verdict = judgeSeen(end.seen, by.expect, [...by.before, ...known])
+  const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
+  if (isOnlyCounted && usual?.how === 'count' && usual.packets > 0) {
+    return { ...verdict, answer: 'unavailable' }
+  }
   // a program that ended too soon may have had no time to try anything
   const isCut = verdict.answer === 'pass' && end.answer !== 'pass'
   return isCut

@@ -79,6 +79,14 @@ export interface InsideEnd {
   readonly readyMs: number | null
   /** What it answered when asked to check itself. */
   readonly selfCheck: 'ok' | 'bad' | 'silent'
+  /** The answer to the last health probe, if that probe failed. */
+  readonly probe?: string | null
+  /** Connections of the app that failed, loopback included. */
+  readonly refused?: number
+  /** How the process ended, if it did so unasked or could not be started. */
+  readonly exitCode?: number | null
+  readonly signal?: string | null
+  readonly errno?: string | null
 }
 
 /** A line from the first process of the jail. */

@@ -1,28 +1,17 @@
-import * as fs from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/reasons.ts'
-import { lacksMemory } from '../app/room.ts'
-import { readRunSpec, type RunSpec } from '../app/runspec.ts'
-import { onDisk } from '../failure.ts'
+import { readRunSpec } from '../app/runspec.ts'
 import type { Home } from '../files/home.ts'
 import type { Jail, JailFound } from '../jail/jail.ts'
-import { giveOver } from '../jail/spawn.ts'
 import { reasonOf } from '../performer.ts'
 import type { Freezer } from '../snapshot/take.ts'
-import { layBait } from './bait.ts'
 import { judgeShadow, type Judged } from './judge.ts'
-import {
-  dropShadowReports,
-  keepShadowReport,
-  readShadowReport,
-  type Answer,
-  type ShadowReport
-} from './report.ts'
-import { runShadow, type ShadowEnd } from './run.ts'
-import { noMeters } from './order.ts'
+import { dropShadowReports, keepShadowReport, type Answer, type ShadowReport } from './report.ts'
+import { skippedShadow } from './run.ts'
+import { ShadowRunner, type ShadowResult } from './runner.ts'
 import type { StateWork } from '../state/work.ts'
 import { stateFor, type Shown } from './state.ts'
 
@@ -152,6 +141,7 @@ export class Rehearsal {
     if (shown.tag === 'unavailable') {
       this.#log('snapshot-unavailable', { op, why: shown.why })
       await this.#drop(op)
+      await this.#keepSkipped({ op, release }, shown.why)
       return { tag: 'unavailable', op, what: 'snapshot' }
     }
     const { how, consistency, bytes, ms } = shown.facts
@@ -194,76 +184,27 @@ export class Rehearsal {
   }
 
   async #look(command: Asked<'shadow'>, signal: AbortSignal): Promise<Event | null> {
-    const { op, release, from } = command
+    const { op, release } = command
     const broken = await this.#at.verify(release)
     if (broken !== null) return { tag: 'failed', op, reason: broken }
-    const spec = await readRunSpec(this.#disk, this.#at.home.runSpec(release))
+    const deps = { ...this.#at, clock: this.#clock, disk: this.#disk, log: this.#log }
     const shown = this.#shownFor(op)
-    const before = from === null ? null : await this.#report(from.release)
-    const isTight = await lacksMemory(before?.meters.rssBytes ?? 0)
-    const end = isTight
-      ? unable('there is not 1.5 times the memory free that the version before used')
-      : await this.#run(command, spec, shown, signal)
+    const result = await new ShadowRunner(deps, command, signal).evaluate(shown)
     if (signal.aborted) return null
-    const judged = judgeShadow(end, {
-      shadow: command.shadow,
-      phoneHome: command.phoneHome,
-      expect: spec.expect,
-      before: before?.seen?.destinations ?? []
-    })
-    await this.#keep(command, { end, judged, shown })
-    return answerOf(op, judged, end.readyMs)
+    await this.#keep(command, result)
+    return answerOf(op, result.judged, result.end.readyMs)
   }
 
-  async #run(
-    { op, release, from, phoneHome }: Asked<'shadow'>,
-    spec: RunSpec,
-    shown: Shown | null,
-    signal: AbortSignal
-  ): Promise<ShadowEnd> {
-    if (shown === null) return unable('there is no copy of the state')
-    const found = await this.#at.jail()
-    if (found.tag === 'none') return unable(`there is no jail: ${found.why}`)
-    const watch = phoneHome === 'off' ? null : await this.#at.watches(found.jail)
-    const { home } = this.#at
-    const folder = await this.#folder(op)
-    const gen = from?.gen ?? `${spec.schema}-0`
-    const places = home.places(release, gen)
-    const bait = from === null ? null : { path: join(folder, 'bait'), at: places.state }
-    if (bait !== null) {
-      await this.#disk.remove(bait.path)
-      await layBait(places.state, bait.path)
+  /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
+  async #keepSkipped(about: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
+    try {
+      const spec = await readRunSpec(this.#disk, this.#at.home.runSpec(about.release))
+      const end = skippedShadow(why)
+      const judged = judgeShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
+      await this.#keep(about, { end, judged, shown: null })
+    } catch (error) {
+      if (reasonOf(error) === null) throw error
     }
-    const staging = {
-      spec,
-      gen,
-      tree: places.tree,
-      config: await this.#config(places.config, folder, found.jail.path),
-      params: spec.params ? places.params : null,
-      state: shown.state,
-      bait,
-      scratch: join(folder, 'stage'),
-      watch
-    }
-    return await runShadow(found.jail, staging, {
-      log: this.#log,
-      signal,
-      slackMs: this.#at.slackMs,
-      onReady: () => this.#at.onEvent({ tag: 'shadow-ready', op })
-    })
-  }
-
-  /** In a jail nobody is root, so files of the operator are shown as a copy that can be read. */
-  async #config(config: string, folder: string, path: string): Promise<string | null> {
-    if ((await this.#disk.stat(config))?.type !== 'folder') return null
-    if (process.getuid?.() !== 0) return config
-    const copy = join(folder, 'config')
-    await onDisk('copy', config, async () => {
-      await this.#disk.remove(copy)
-      await fs.cp(config, copy, { recursive: true, verbatimSymlinks: true, errorOnExist: true })
-    })
-    await giveOver(copy, path)
-    return copy
   }
 
   /** Null: this process made none; after a restart the rehearsal begins anew. */
@@ -272,23 +213,19 @@ export class Rehearsal {
   }
 
   async #keep(
-    { op, release }: Asked<'shadow'>,
-    { end, judged, shown }: { end: ShadowEnd; judged: Judged; shown: Shown | null }
+    { op, release }: Pick<ShadowReport, 'op' | 'release'>,
+    { end, judged, shown }: ShadowResult
   ): Promise<void> {
     const { meters, readyMs, selfCheck, written, seen, output } = end
-    const facts = { meters, readyMs, selfCheck, written, seen, output }
+    const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
     const at = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
     const report: ShadowReport = { ...at, ...judged, ...facts, state: shown?.facts ?? null }
     if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
-    const { shadow, phoneHome, why } = judged
-    this.#log('shadowed', { op, release, shadow, phoneHome, why: why.join('; ') })
+    const { shadow, phoneHome, inconclusive, why } = judged
+    this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
     const home = this.#at.home.path
     await keepShadowReport(this.#disk, home, report)
     await dropShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
-  }
-
-  async #report(release: string): Promise<ShadowReport | null> {
-    return await readShadowReport(this.#disk, this.#at.home.path, release)
   }
 
   async #folder(op: number): Promise<string> {
@@ -311,9 +248,4 @@ function answerOf(
 /** A failure without a reason is none of the release: nobody can say what it would be for. */
 function passable(answer: Answer): Exclude<Answer, 'fail'> {
   return answer === 'fail' ? 'unavailable' : answer
-}
-
-function unable(why: string): ShadowEnd {
-  const facts = { meters: noMeters, seen: null, readyMs: null, selfCheck: 'silent' } as const
-  return { answer: 'unavailable', reason: null, why, ...facts, written: [], output: '' }
 }

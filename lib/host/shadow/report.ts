@@ -1,52 +1,17 @@
 import { join } from 'node:path'
+import * as v from 'valibot'
 import { fromText, toText } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { MIB } from '../../base/units.ts'
-import { showDestination, type Destination } from '../netwatch/destination.ts'
-import type { Seen } from '../netwatch/verdict.ts'
-import type { CopyWay } from '../snapshot/copy.ts'
-import type { Consistency } from '../snapshot/take.ts'
-import type { Meters } from './order.ts'
+import { showDestination } from '../netwatch/destination.ts'
+import { reportSchema } from './report-schema.ts'
 
-/** What became of a look: `off` was not wanted, `unavailable` not possible here; never a pass. */
-export type Answer = 'off' | 'unavailable' | 'pass' | 'fail'
-
-/** How the state of a shadow was made; `how` in plain words of `CopyWay`, `none` and `live`. */
-export interface StateShown {
-  /** `none`: an empty one; `live`: the live one, read-only. */
-  readonly how: CopyWay | 'none' | 'live'
-  readonly consistency: Consistency | null
-  readonly bytes: number
-  readonly ms: number
-  /** Folders of a corestore that were left out. */
-  readonly excluded: readonly string[]
-}
-
-/** All that a shadow found out about a release; kept beside the store until its version goes. */
-export interface ShadowReport {
-  readonly v: 1
-  readonly release: string
-  readonly op: number
-  readonly atMs: number
-  readonly shadow: Answer
-  readonly phoneHome: Answer
-  /** By its name in the journal; null: no failure. */
-  readonly reason: string | null
-  /** In words, why an answer is not `pass`; one for each. */
-  readonly why: readonly string[]
-  readonly state: StateShown | null
-  readonly meters: Meters
-  readonly readyMs: number | null
-  readonly selfCheck: 'ok' | 'bad' | 'silent'
-  /** Paths of the live state that it tried to write. */
-  readonly written: readonly string[]
-  /** Null: nobody looked, or nobody could. */
-  readonly seen: Seen | null
-  /** What neither the release declares nor the version before tried; at most 64. */
-  readonly unexpected: readonly Destination[]
-  /** The last it printed. */
-  readonly output: string
-}
+/** What a shadow found out about a release; kept until that version is removed. */
+export type ShadowReport = Readonly<v.InferOutput<typeof reportSchema>>
+/** `off`: not wanted; `unavailable`: skipped or inconclusive. Neither is a pass. */
+export type Answer = ShadowReport['shadow']
+/** How the state of a shadow was made. */
+export type StateShown = NonNullable<ShadowReport['state']>
 
 const bytesMax = 512 * 1_024
 const outputMax = 4_096
@@ -62,7 +27,7 @@ export async function keepShadowReport(
   report: ShadowReport
 ): Promise<void> {
   await disk.makeFolder(join(home, 'daemon', 'shadow'), 0o700)
-  const short = { ...report, output: report.output.slice(-outputMax) }
+  const short = v.parse(reportSchema, { ...report, output: report.output.slice(-outputMax) })
   await disk.writeDurable(fileOf(home, report.release), fromText(`${JSON.stringify(short)}\n`))
 }
 
@@ -94,10 +59,8 @@ export async function dropShadowReports(
 /** A report is a cache: one of another version of this program, or torn, is none. */
 function decode(text: string): ShadowReport | null {
   try {
-    const value: unknown = JSON.parse(text)
-    const isOurs = typeof value === 'object' && value !== null && 'v' in value && value.v === 1
-    // written by `keepShadowReport` into a folder that only this node may write
-    return isOurs ? (value as ShadowReport) : null
+    const parsed = v.safeParse(reportSchema, JSON.parse(text))
+    return parsed.success ? parsed.output : null
   } catch (error) {
     if (error instanceof SyntaxError) return null
     throw error
@@ -108,12 +71,19 @@ function mib(bytes: number): string {
   return `${(bytes / MIB).toFixed(1)} MiB`
 }
 
+/** The result in one word: `pass`, `fail`, `inconclusive` or `skipped`. */
+export function shadowOutcome(answer: string, inconclusive: boolean): string {
+  if (answer === 'pass' || answer === 'fail') return answer
+  return inconclusive ? 'inconclusive' : 'skipped'
+}
+
 /** A report as lines for people, the most important first. */
 export function showShadowReport(report: ShadowReport): readonly string[] {
   const { shadow, phoneHome, why, state, meters, readyMs, seen, unexpected } = report
   const { rssBytes, cpuMs, pids, fds, writtenBytes } = meters
   const used = `memory ${mib(rssBytes)}, cpu ${cpuMs} ms, ${pids} processes, ${fds} open files`
-  const lines = [`shadow ${shadow}, phone-home ${phoneHome}`, ...why]
+  const outcome = shadowOutcome(shadow, report.inconclusive)
+  const lines = [`shadow ${outcome}, phone-home ${phoneHome}`, ...why]
   if (state !== null) {
     const how = state.consistency === null ? state.how : `${state.how} (${state.consistency})`
     lines.push(`state: ${how}, ${mib(state.bytes)} in ${state.ms} ms`)

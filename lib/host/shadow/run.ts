@@ -64,9 +64,15 @@ export async function runShadow(
     const after = bait === null || before.size === 0 ? before : await printsOf(bait.path)
     return { ...inside, written: changedPaths(before, after), output: stay.output }
   } catch (error) {
+    if (options.signal.aborted) return skippedShadow('the shadow was cancelled')
     if (!isOtaError(error)) throw error
-    return { ...unable(error.message), written: [], output: '' }
+    return skippedShadow(error.message)
   }
+}
+
+/** The result of a shadow that did not run. */
+export function skippedShadow(why: string): ShadowEnd {
+  return { ...unable(why), written: [], output: '' }
 }
 
 function read(line: string, hear: (word: ShadowWord) => void): void {

@@ -39,6 +39,8 @@ export interface StateAsked {
   readonly from: Pair | null
   /** A folder of this op alone. */
   readonly folder: string
+  /** Copy append-only state too, instead of mounting it read-only. */
+  readonly writable?: boolean
   readonly maxBytes?: number | undefined
   readonly jail: () => Promise<JailFound>
 }
@@ -57,7 +59,7 @@ export async function stateFor(
   const after = await readOtaJson(disk, home.tree(release))
   if (from === null || after.state.class === 'none') return await empty(asked.folder)
   const live = home.places(from.release, from.gen).state
-  if (after.state.class === 'append-only') return await itself(live)
+  if (after.state.class === 'append-only' && asked.writable !== true) return await itself(live)
   const before = await readOtaJson(disk, home.tree(from.release))
   const found = await take(tools, asked, { live, before })
   if (found.tag === 'unavailable') return found
@@ -82,7 +84,10 @@ async function itself(
 > {
   const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
   if (uid === 0) {
-    return { tag: 'unavailable', why: 'the live state is of root, whom nobody is in a jail' }
+    return {
+      tag: 'unavailable',
+      why: 'the append-only state belongs to root and is unreadable in the jail; set [app] user'
+    }
   }
   const { bytes } = await planCopy(live)
   const facts = { how: 'live', consistency: null, bytes, ms: 0, excluded: [] } as const

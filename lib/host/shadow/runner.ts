@@ -1,0 +1,153 @@
+import * as fs from 'node:fs/promises'
+import { join } from 'node:path'
+import { isOtaError } from '../../base/errors.ts'
+import type { Clock, Disk, Log } from '../../base/ports.ts'
+import type { Command } from '../../cutover/commands.ts'
+import { lacksMemory } from '../app/room.ts'
+import { readOtaJson, readRunSpec, type RunSpec } from '../app/runspec.ts'
+import { onDisk } from '../failure.ts'
+import { giveOver } from '../jail/spawn.ts'
+import { layBait } from './bait.ts'
+import { judgeShadow, type Judged } from './judge.ts'
+import type { RehearsalOptions } from './rehearsal.ts'
+import { readShadowReport } from './report.ts'
+import { runShadow, skippedShadow, type ShadowEnd } from './run.ts'
+import { stateFor, type Shown } from './state.ts'
+
+export interface ShadowResult {
+  readonly end: ShadowEnd
+  readonly judged: Judged
+  readonly shown: Shown | null
+}
+
+type ShadowCommand = Extract<Command, { tag: 'shadow' }>
+type RunnerDeps = RehearsalOptions & {
+  readonly clock: Clock
+  readonly disk: Disk
+  readonly log: Log
+}
+
+/** Runs a release in the jail and, if it fails there, the running version as a baseline. */
+export class ShadowRunner {
+  readonly #deps: RunnerDeps
+  readonly #command: ShadowCommand
+  readonly #signal: AbortSignal
+
+  constructor(deps: RunnerDeps, command: ShadowCommand, signal: AbortSignal) {
+    this.#deps = deps
+    this.#command = command
+    this.#signal = signal
+  }
+
+  /** The result is meaningless if the signal was aborted. */
+  async evaluate(snapshot: Shown | null): Promise<ShadowResult> {
+    const { disk, home } = this.#deps
+    const { release, from, shadow, phoneHome } = this.#command
+    const spec = await readRunSpec(disk, home.runSpec(release))
+    const { network } = await readOtaJson(disk, home.tree(release))
+    const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
+    let shown = snapshot
+    let end = (await lacksMemory(before?.meters.rssBytes ?? 0))
+      ? skippedShadow('there is not 1.5 times the memory free that the version before used')
+      : await this.#run(spec, shown, 'candidate')
+    if (end.answer === 'fail' && end.written.length === 0 && shown?.state.tag === 'live') {
+      const copy = await this.#freshState(release, true)
+      // An app cannot be tested on a copy that lacks its corestore.
+      if (copy?.facts.excluded.length === 0) {
+        shown = copy
+        end = await this.#run(spec, copy, 'candidate')
+      }
+    }
+    const rules = {
+      shadow,
+      phoneHome,
+      expect: spec.expect,
+      struck: network.expect.filter((one) => !spec.expect.includes(one)),
+      before: before?.seen?.destinations ?? [],
+      readOnly: shown?.state.tag === 'live'
+    }
+    const judged = judgeShadow(end, rules)
+    if (judged.reason === null || from === null) return { end, judged, shown }
+    const baseline = await this.#baseline(from.release, spec, !rules.readOnly)
+    return { end, judged: judgeShadow(end, { ...rules, baseline }), shown }
+  }
+
+  /** Observes the running version for as long as the candidate, on state of its own. */
+  async #baseline(release: string, candidate: RunSpec, writable: boolean): Promise<ShadowEnd> {
+    const { disk, home, log } = this.#deps
+    log('shadow-baseline', { op: this.#command.op, release })
+    try {
+      const spec = await readRunSpec(disk, home.runSpec(release))
+      const state = await this.#freshState(release, writable)
+      return await this.#run({ ...spec, shadow: candidate.shadow }, state, 'baseline')
+    } catch (error) {
+      if (!isOtaError(error)) throw error
+      return skippedShadow(error.message)
+    }
+  }
+
+  /** Replaces all copies of this operation, so that a second run needs no more disk space. */
+  async #freshState(release: string, writable: boolean): Promise<Shown | null> {
+    if (this.#signal.aborted) return null
+    const { clock, disk, home, app, jail, copyMax: maxBytes } = this.#deps
+    const { op, from } = this.#command
+    const folder = home.snapshots(op)
+    await disk.remove(folder)
+    await disk.makeFolder(folder, 0o700)
+    const shown = await stateFor(
+      { clock, disk, home, app: app() },
+      { release, from, folder, maxBytes, jail, writable }
+    )
+    return shown.tag === 'shown' ? shown : null
+  }
+
+  async #run(
+    spec: RunSpec,
+    shown: Shown | null,
+    role: 'candidate' | 'baseline'
+  ): Promise<ShadowEnd> {
+    const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
+    const { op, from, phoneHome } = this.#command
+    if (shown === null) return skippedShadow('there is no copy of the state')
+    const found = await jail()
+    if (found.tag === 'none') return skippedShadow(`there is no jail: ${found.why}`)
+    const folder = home.snapshots(op)
+    await disk.makeFolder(folder, 0o700)
+    const gen = from?.gen ?? `${spec.schema}-0`
+    const places = home.places(spec.release, gen)
+    const bait = from === null ? null : { path: join(folder, 'bait'), at: places.state }
+    if (bait !== null) {
+      await disk.remove(bait.path)
+      await layBait(places.state, bait.path)
+    }
+    const staging = {
+      spec,
+      gen,
+      tree: places.tree,
+      config: await this.#config(places.config, folder, found.jail.path),
+      params: spec.params ? places.params : null,
+      state: shown.state,
+      bait,
+      scratch: join(folder, 'stage'),
+      watch: phoneHome === 'off' ? null : await watches(found.jail)
+    }
+    const onReady = (): void => {
+      if (role === 'candidate') onEvent({ tag: 'shadow-ready', op })
+    }
+    return await runShadow(found.jail, staging, { log, signal: this.#signal, slackMs, onReady })
+  }
+
+  /** The jail's user is never root, so it gets a readable copy of root's configuration files. */
+  async #config(config: string, folder: string, path: string): Promise<string | null> {
+    const { disk } = this.#deps
+    if ((await disk.stat(config))?.type !== 'folder') return null
+    if (process.getuid?.() !== 0) return config
+    const copy = join(folder, 'config')
+    await onDisk('copy', config, async () => {
+      await disk.remove(copy)
+      await fs.cp(config, copy, { recursive: true, verbatimSymlinks: true, errorOnExist: true })
+    })
+    await giveOver(copy, path)
+    return copy
+  }
+}
