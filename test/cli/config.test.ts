@@ -181,7 +181,7 @@ before = ["/usr/local/bin/drain", "now"]
   const read = await readConfig({ file: again, named: true, env: {}, flags: {} })
   t.alike(read.config.policy.windows, [window], 'as it is shown it can be written')
   t.is(config.policy.jitter, 7_200_000)
-  const local = localApp(config, ['node', 'mine.js'])
+  const local = localApp(config, ['node', 'mine.js'], read.origins)
   t.alike(local.command, ['node', 'mine.js'])
   t.alike(local.probes, [
     { tag: 'http', listen: 'web', path: '/healthz', expect: 200 },
@@ -191,6 +191,13 @@ before = ["/usr/local/bin/drain", "now"]
   t.alike(local.limits, { memory: 536_870_912, pids: null, nofile: null, disk: null })
   t.alike(local.hooks.before, ['/usr/local/bin/drain', 'now'])
   t.is(local.hooks.timeoutMs, 600_000)
+})
+
+test('the shadow policy of a node counts only if the operator set it', async (t) => {
+  const file = await fileOf(t, '[policy]\nphoneHome = "prefer"\n')
+  const { config, origins } = await readConfig({ file, named: true, env: {}, flags: {} })
+  const { shadow, phoneHome } = localApp(config, null, origins)
+  t.alike([shadow, phoneHome], [null, 'prefer'])
 })
 
 test('a line is found in tables, lists of tables and inline', (t) => {

@@ -18,13 +18,15 @@ export async function runDaemon(
     readonly log: Log
     readonly signal: AbortSignal
     readonly rest: readonly string[] | null
+    /** The keys that the operator set. */
+    readonly origins: ReadonlyMap<string, string>
   }
 ): Promise<void> {
   const { log, signal, rest } = given
   const ground = await readGround(home, config, log)
   const broken = new AbortController()
   const end = (error: unknown): void => broken.abort(error)
-  const local = localApp(config, rest)
+  const local = localApp(config, rest, given.origins)
   const self = new OwnNetwork(home, config, log)
   const user = config.app.user === null ? null : await findUser(config.app.user)
   const parts = new Parts(async (own) => {

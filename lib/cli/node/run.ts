@@ -104,10 +104,10 @@ function daemonWords(context: Context, home: string): readonly string[] {
 
 /** `ota-node daemon`. */
 export async function daemon(context: Context): Promise<Outcome> {
-  const { config } = await configured(context)
+  const { config, origins } = await configured(context)
   const { runDaemon } = await import('./daemon.ts')
   const { signal, rest } = context
-  await runDaemon(homeOf(context), config, { log: await logOf(context), signal, rest })
+  await runDaemon(homeOf(context), config, { log: await logOf(context), signal, rest, origins })
   return {}
 }
 

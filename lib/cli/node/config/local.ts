@@ -1,8 +1,15 @@
 import type { LocalApp } from '../../../host/app/runspec.ts'
 import type { NodeConfig } from './schema.ts'
 
-/** What the operator says about the app; `rest` is the command behind `--`, which wins. */
-export function localApp(config: NodeConfig, rest: readonly string[] | null): LocalApp {
+/**
+ * The operator's settings for the app. `rest` is the command after `--`, which wins. `origins` has
+ * the keys that were set explicitly: a default never overrides the release.
+ */
+export function localApp(
+  config: NodeConfig,
+  rest: readonly string[] | null,
+  origins: ReadonlyMap<string, string>
+): LocalApp {
   const { app, limits, policy, hooks } = config
   const listen = app.listen.map((text) => {
     const at = text.indexOf('=')
@@ -24,8 +31,8 @@ export function localApp(config: NodeConfig, rest: readonly string[] | null): Lo
       nofile: limits.nofile,
       disk: limits.disk
     },
-    shadow: policy.shadow,
-    phoneHome: policy.phoneHome,
+    shadow: origins.has('policy.shadow') ? policy.shadow : null,
+    phoneHome: origins.has('policy.phoneHome') ? policy.phoneHome : null,
     strike: policy.strike,
     migrations: policy.migrations,
     hooks: {
