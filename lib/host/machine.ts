@@ -18,6 +18,7 @@ import { Home } from './files/home.ts'
 import { JournalFile, type Notes } from './files/journal-file.ts'
 import type { LauncherEvent, LauncherView } from './launcher/config.ts'
 import { applyOwnership } from './files/ownership.ts'
+import { startedAt } from './launcher/pids.ts'
 import { takeLock } from './files/lock.ts'
 import { findPointer } from './files/pointer.ts'
 import { Outbox } from './outbox.ts'
@@ -170,7 +171,8 @@ export class Machine extends Life {
 
   /** Hashes an installed tree again; a reason if it is not what was signed. */
   async verify(release: string): Promise<Reason | null> {
-    return await this.#files.verifyInstalled(release)
+    const { live } = this.#state ?? this.recovered.state
+    return await this.#files.verifyInstalled(release, startedAt(join(this.home.run, 'pids'), live))
   }
 
   /** What the disk lacks for a release, in words; "": there is room, or nobody can say. */
@@ -213,7 +215,9 @@ export class Machine extends Life {
       this.#options.onLost
     )
     this.#client = this.own(client)
-    if (Object.values(view.slots).every((slot) => slot === null || slot.pid === null)) {
+    if (
+      !Object.values(view.slots).some((one) => one?.status === 'up' || one?.status === 'ending')
+    ) {
       await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
     }
     // One that was started by an earlier version does not know how.

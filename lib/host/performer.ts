@@ -11,6 +11,7 @@ import type { Event } from '../cutover/events.ts'
 import type { Reason } from '../cutover/reasons.ts'
 import type { StateBefore } from '../records/ota-json/change.ts'
 import { encodePointer, type Pair, type Pointer } from '../records/pointer.ts'
+import { RuntimeCaches } from './files/runtime-caches.ts'
 import type { Home } from './files/home.ts'
 import { environment, filler } from './app/environment.ts'
 import { isSameCode, layParams, restartForParams } from './app/params.ts'
@@ -63,11 +64,13 @@ export interface FileOptions {
 export class FilePerformer {
   readonly #disk: Disk
   readonly #home: Home
+  readonly #caches: RuntimeCaches
   readonly #options: FileOptions
 
   constructor(disk: Disk, home: Home, options: FileOptions) {
     this.#disk = disk
     this.#home = home
+    this.#caches = new RuntimeCaches(disk, options.log)
     this.#options = options
   }
 
@@ -98,6 +101,7 @@ export class FilePerformer {
    * keeps an app from starting that has run before; why not, in words, or null.
    */
   async meetAgain(release: string): Promise<string | null> {
+    await this.#removeCaches(release)
     try {
       const ota = await readOtaJson(this.#disk, this.#home.tree(release))
       const { deadlines = null } = this.#options.release(release) ?? {}
@@ -127,16 +131,25 @@ export class FilePerformer {
   }
 
   /** Hashes an installed tree again; a reason if it is not what was signed. */
-  async verifyInstalled(release: string): Promise<Reason | null> {
+  async verifyInstalled(release: string, startedMs = 0): Promise<Reason | null> {
     const expected = this.#options.release(release)
     if (expected === null) return null
     try {
-      await verifyTree(this.#disk, this.#home.tree(release), expected)
+      await this.#caches.verify(this.#home.tree(release), expected, startedMs)
       return null
     } catch (error) {
       const reason = reasonOf(error)
       if (reason === null) throw error
       return reason
+    }
+  }
+
+  /** A tree with other changes is left as it is, for verification to report. */
+  async #removeCaches(release: string): Promise<void> {
+    try {
+      await this.#caches.remove(this.#home.tree(release), this.#expected(release))
+    } catch (error) {
+      if (!isOtaError(error)) throw error
     }
   }
 
@@ -150,6 +163,7 @@ export class FilePerformer {
         const work = this.#home.work(op)
         const isWork = (await this.#disk.stat(work)) !== null
         const tree = isWork ? work : this.#home.tree(release)
+        if (!isWork) await this.#removeCaches(release)
         await verifyTree(this.#disk, tree, this.#expected(release))
         return { tag: 'verified', op }
       }

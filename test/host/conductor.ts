@@ -14,6 +14,7 @@ import { realClock } from '../../lib/host/clock.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { Machine } from '../../lib/host/machine.ts'
 import type { ReleaseFacts } from '../../lib/host/performer.ts'
+import type { AppUser } from '../../lib/host/rights/user.ts'
 
 export const releases = {
   good: 'a'.repeat(52),
@@ -87,6 +88,7 @@ export class Conductor {
     home: string,
     options: {
       readonly local?: LocalApp
+      readonly user?: AppUser | null
       readonly crashAfter?: string
       readonly onLost?: () => void
       /** What the machine says of its work. */
@@ -107,6 +109,7 @@ export class Conductor {
       local: () => options.local ?? { ...noLocalApp, shadow: 'off', phoneHome: 'off' },
       facts: { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' },
       release: (name) => facts.get(name) ?? null,
+      user: options.user ?? null,
       crashAfter: options.crashAfter,
       onLost: options.onLost ?? (() => undefined)
     })

@@ -6,7 +6,8 @@ import { join } from 'node:path'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
-import { isUnitOf, unitFiles, type UnitOf } from '../../lib/host/unit/unit.ts'
+import { numericAddress } from '../../lib/host/unit/address.ts'
+import { isOutdatedUnit, isUnitOf, unitFiles, type UnitOf } from '../../lib/host/unit/unit.ts'
 
 const demo: UnitOf = {
   name: 'demo',
@@ -30,9 +31,10 @@ ExecStart=/usr/bin/ota-node run --home /var/lib/upswell/demo --config /etc/upswe
 Restart=always
 RestartSec=1
 RestartPreventExitStatus=2 40
+SuccessExitStatus=130 143
 # SIGTERM to the launcher alone, which lets the app finish first.
 KillMode=mixed
-TimeoutStopSec=60
+TimeoutStopSec=3700
 # One process that needed too much memory must not end the others.
 OOMPolicy=continue
 # The launcher makes control groups for the app, and drops its rights: no User= here.
@@ -79,6 +81,8 @@ test('what systemd would read as something else is refused', (t) => {
   const socket = (name: string, address: string) => refused({ sockets: [{ name, address }] })
   t.is(socket('http', '0.0.0.0:80'), 'accepted')
   t.is(socket('http', '[::1]:80'), 'accepted')
+  for (const address of ['localhost:80', '127.0.0.1:0', '127.0.0.1:65536', '::1:80'])
+    t.is(socket('http', address), 'USAGE', address)
   t.is(socket('ht tp', '0.0.0.0:80'), 'USAGE')
   t.is(socket('http', '0.0.0.0:80\nExecStart=x'), 'USAGE')
 })
@@ -101,6 +105,17 @@ test('sockets are units of their own that start the service', (t) => {
     t.absent(isUnitOf(file, 'demo'), file)
 })
 
+test('a host name that does not resolve is reported', async (t) => {
+  const address = numericAddress('db:80', () => Promise.reject(new Error('ENOTFOUND')))
+  await t.exception(address, /cannot resolve "db"/)
+})
+
+test('a unit of an earlier version is replaceable unless it was edited', (t) => {
+  const earlier = expected.replace(/^Success.*\n/m, '').replace('3700', '60')
+  t.ok(isOutdatedUnit(earlier, expected))
+  t.absent(isOutdatedUnit(earlier.replace('65536', '1024'), expected))
+})
+
 test('systemd finds nothing wrong with them', async (t) => {
   const program = '/usr/bin/systemd-analyze'
   if (!existsSync(program)) return t.comment('no systemd-analyze on this machine')
@@ -110,7 +125,10 @@ test('systemd finds nothing wrong with them', async (t) => {
   await chmod(ota, 0o755)
   const folder = join(root, 'units')
   await mkdir(folder)
-  const sockets = [{ name: 'http', address: '127.0.0.1:8080' }]
+  const sockets = [
+    { name: 'http', address: await numericAddress('localhost:8080') },
+    { name: 'rpc', address: await numericAddress('[::1]:9000') }
+  ]
   const files = unitFiles({ ...demo, program: [ota], home: '/srv/100% $HOME "x"', sockets })
   for (const { file, text } of files) await writeFile(join(folder, file), text)
   const env = { ...process.env, SYSTEMD_UNIT_PATH: `${folder}:` }

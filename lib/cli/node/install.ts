@@ -2,7 +2,7 @@ import { basename, join, resolve } from 'node:path'
 import { fromText, toText } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
-import type { UnitFile } from '../../host/unit/unit.ts'
+import type { UnitFile, UnitOf } from '../../host/unit/unit.ts'
 import type { Command, Context, Outcome } from '../frame/program.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { configFileOf, homeOf } from './home.ts'
@@ -77,9 +77,10 @@ async function install(context: Context): Promise<Outcome> {
   const files = unitFiles({
     name,
     home: homeOf(context),
-    config: context.config === null ? null : resolve(context.config),
+    // With --home alone, the service would not find a configuration outside the home.
+    config: context.config === null && context.home !== null ? null : configFileOf(context).file,
     program: [process.execPath, script],
-    sockets: context.flags.has('socket') ? socketsOf(config) : []
+    sockets: context.flags.has('socket') ? await socketsOf(config) : []
   })
   if (context.dryRun) {
     for (const file of files) show(context, folder, file)
@@ -136,16 +137,18 @@ async function soundConfig(context: Context): Promise<NodeConfig> {
   })
 }
 
-function socketsOf({ app }: NodeConfig): { readonly name: string; readonly address: string }[] {
+async function socketsOf({ app }: NodeConfig): Promise<UnitOf['sockets']> {
   if (app.listen.length === 0) {
     throw new OtaError('USAGE', '--socket needs an address in [app] listen', {
       hint: 'write it as: listen = ["http=tcp:0.0.0.0:8080"]'
     })
   }
-  return app.listen.map((text) => {
+  const { numericAddress } = await import('../../host/unit/address.ts')
+  const sockets = app.listen.map(async (text) => {
     const [name = '', address = ''] = text.split('=')
-    return { name, address: address.replace(/^tcp:/, '') }
+    return { name, address: await numericAddress(address.replace(/^tcp:/, '')) }
   })
+  return await Promise.all(sockets)
 }
 
 /** What is not there yet; a file that says something else is somebody's work and is asked for. */
@@ -154,11 +157,12 @@ async function newOf(
   folder: string,
   { files, force }: { readonly files: readonly UnitFile[]; readonly force: boolean }
 ): Promise<readonly UnitFile[]> {
+  const { isOutdatedUnit } = await import('../../host/unit/unit.ts')
   const news: UnitFile[] = []
   for (const file of files) {
     const held = await disk.read(join(folder, file.file))
     if (held !== null && toText(held) === file.text) continue
-    if (held !== null && !force) {
+    if (held !== null && !force && !isOutdatedUnit(toText(held), file.text)) {
       throw new OtaError('USAGE', `${join(folder, file.file)} is there and says something else`, {
         hint: 'changes belong into a drop-in (systemctl edit); --force writes it anew'
       })

@@ -24,6 +24,8 @@ const told: Readonly<Record<string, (facts: Facts) => string>> = {
   'not-started': ({ message }) => `the app is not started: ${message}`,
   'no-daemon': ({ text }) => `no daemon comes: ${text}`,
   'config-not-in-force': ({ message }) => `the configuration is not in force: ${message}`,
+  'owner-not-changed': ({ message }) => `${message}`,
+  'runtime-cache-removed': ({ path }) => `removed an unsigned runtime cache: ${path}`,
   'era-unsupported': ({ text }) => `${text}`
 }
 

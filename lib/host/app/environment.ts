@@ -40,6 +40,8 @@ export function environment(
     PATH: `${places.nodeFolder ?? dirname(process.execPath)}:${path}`,
     HOME: places.state,
     TMPDIR: places.tmp,
+    // Root could write bytecode into the read-only release folder.
+    PYTHONDONTWRITEBYTECODE: '1',
     OTA_PROTO: '1',
     OTA_MODE: 'live',
     OTA_RELEASE: release,

@@ -18,7 +18,16 @@ import { AppPrograms } from './programs.ts'
 import { Burden } from './burden.ts'
 import { Listening } from './listening.ts'
 import { Prober } from './prober.ts'
-import { gateOf, graceOf, isPrimary, newRunning, usualManners, type Running } from './running.ts'
+import {
+  gateOf,
+  graceOf,
+  isPrimary,
+  newRunning,
+  rollbackGraceOf,
+  shutdownGraceOf,
+  usualManners,
+  type Running
+} from './running.ts'
 import { environment, filler, spawnOrder } from './environment.ts'
 import { readRunSpec, type RunSpec } from './runspec.ts'
 import { Teller, type TellCommand } from './teller.ts'
@@ -33,7 +42,6 @@ export type ProcessCommand =
       }
     >
 
-const takenBackGraceMs = 2_000
 const burdenMs = 10_000
 
 export interface ProcessPorts {
@@ -274,7 +282,7 @@ export class Processes {
       this.#running[slot] = newRunning(spec, gen, { waits: mode === 'wait' })
       await this.#listening.open(spec)
       const { lingerMs, drainMaxMs } = spec
-      const graceMs = graceOf(spec)
+      const graceMs = shutdownGraceOf(spec)
       this.#at.client.tell('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
       const run = this.#orderOf(spec, gen, mode)
       await this.#at.client.request('spawn', { slot, run, restart })
@@ -308,7 +316,7 @@ export class Processes {
     // What is being ended is no longer asked how it is.
     this.#stopProbing(slot)
     const { lingerMs, drainMaxMs } = spec ?? usualManners
-    const graceMs = drain ? graceOf(spec ?? usualManners) : takenBackGraceMs
+    const graceMs = drain ? graceOf(spec ?? usualManners) : rollbackGraceOf(this.#running[slot])
     this.#at.client.tell('end', { slot, drain: drain ? { lingerMs, drainMaxMs } : null, graceMs })
   }
 
@@ -340,6 +348,7 @@ export class Processes {
     const gate = () => gateOf(running)
     running.prober = new Prober(this.#clock, { ...spec, probes }, { ...at, gate }, (tag) => {
       this.#at.emit({ tag, slot })
+      running.wasHealthy ||= tag === 'healthy'
       if (tag === 'healthy') running.awaited?.()
     })
     running.prober.start()

@@ -10,6 +10,8 @@ import type { RunSpec } from './runspec.ts'
 const drainedGraceMs = 5_000
 /** Good looks in a row at a socket on which the old version accepts too. */
 const sharedLooks = 5
+const shutdownDrainMs = 45_000
+const unusedGraceMs = 2_000
 
 /** A process as the daemon sees it. */
 export interface Running extends Chargeable {
@@ -27,6 +29,8 @@ export interface Running extends Chargeable {
   isPrimary: boolean
   /** It was not put in charge yet, and is not asked to be. */
   waits: boolean
+  /** Its probes have passed at least once, so it may hold data to save. */
+  wasHealthy?: boolean
 }
 
 /** Of a process that nobody here started. */
@@ -47,8 +51,19 @@ export function graceOf({
   drainMaxMs,
   stopTimeoutMs
 }: Pick<RunSpec, keyof typeof usualManners>): number {
-  if (proxy || level === 2) return drainedGraceMs
+  if (proxy || level === 2) return Math.max(stopTimeoutMs, drainedGraceMs)
   return (passes ? Math.max(stopTimeoutMs, drainMaxMs) : stopTimeoutMs) + drainedGraceMs
+}
+
+/** The grace period when the node stops, where a long drain is cut short. */
+export function shutdownGraceOf(spec: RunSpec): number {
+  return graceOf({ ...spec, drainMaxMs: Math.min(spec.drainMaxMs, shutdownDrainMs) })
+}
+
+/** The grace period in a rollback: a process that never served must not delay it. */
+export function rollbackGraceOf(running: Running | null): number {
+  const hasServed = running?.wasHealthy === true && running.isPrimary
+  return Math.max(hasServed ? running.spec.stopTimeoutMs : 0, unusedGraceMs)
 }
 
 /** A process that is about to start, or that the launcher runs already. */

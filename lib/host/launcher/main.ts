@@ -20,7 +20,8 @@ import {
   waitOf
 } from './asked/orders.ts'
 import { OutputLog } from './output.ts'
-import { endStrays, forgetPid, livingPid, notePid } from './pids.ts'
+import { endStrays } from './process-group.ts'
+import { forgetPid, livingPid, notePid } from './pids.ts'
 import { errnoOf, ifPossible } from '../failure.ts'
 import { drain } from './relay.ts'
 import { Rights } from './rights.ts'
@@ -32,7 +33,7 @@ import { StandIn, type KeptApp } from './alone/stand-in.ts'
 import { whyNotAlone } from './alone/why-not.ts'
 
 const strayGraceMs = 1_000
-/** Whoever stops a service waits for a minute, then kills what is left, its files open. */
+/** Limits the drain at shutdown, because many service managers wait only a minute. */
 const stopMs = 55_000
 const usualEnding: Ending = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
 
@@ -111,6 +112,7 @@ export class Launcher {
     notePid(this.#run, 'launcher.pid', process.pid)
     const strays = await endStrays(this.#pids, strayGraceMs)
     if (strays.length > 0) this.#log('strays-ended', { count: strays.length })
+    if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
     await this.#rights.look()
@@ -134,8 +136,8 @@ export class Launcher {
     this.#own?.close()
     this.#standIn.over()
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
-    const how = { ...this.#ending, allMs: this.#config.stopMs ?? stopMs }
-    const ends = slots.map(async (slot) => await slot.end(how))
+    const allMs = this.#config.stopMs ?? stopMs
+    const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
     await Promise.all([this.#daemon.stop(), ...ends])
     this.#front.stop()
     this.#output?.close()
@@ -319,8 +321,8 @@ export class Launcher {
   }
 
   #noteKept(name: 'a' | 'b'): void {
-    const { kept } = this.#slots[name]
-    if (kept !== null) this.#standIn.note(kept, this.#ending)
+    const { kept, ending } = this.#slots[name]
+    if (kept !== null) this.#standIn.note(kept, ending)
   }
 
   #endSlot(name: 'a' | 'b', how: Ending): void {
@@ -346,6 +348,7 @@ export class Launcher {
       if (isSame && held.status !== 'ending') return
       throw new OtaError('HELD', `slot ${name} is in use by release ${held?.release}`)
     }
+    slot.ending = this.#ending
     const { terms } = this.#server
     try {
       await slot.start(order, restart)

@@ -1,7 +1,14 @@
 import { execFileSync } from 'node:child_process'
-import { mkdirSync, readdirSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { ifPossible } from '../failure.ts'
+import { stopSignals } from './config.ts'
+
+export interface StopOptions {
+  readonly signal: NodeJS.Signals
+  /** From the signal to SIGKILL. */
+  readonly graceMs: number
+}
 
 interface PidFile {
   readonly pid: number
@@ -15,10 +22,10 @@ interface PidFile {
  * Notes that `pid` is ours, so that a launcher after us can end it. A disk that takes no note must
  * not cost the process, nor the launcher, and with it the app.
  */
-export function notePid(folder: string, name: string, pid: number): void {
+export function notePid(folder: string, name: string, pid: number, stop?: StopOptions): void {
   const start = startTime(pid)
   if (start === null) return
-  const note = JSON.stringify({ pid, start, boot: bootId() } satisfies PidFile)
+  const note = JSON.stringify({ pid, start, boot: bootId(), ...stop } satisfies PidFile)
   ifPossible(() => {
     mkdirSync(folder, { recursive: true, mode: 0o700 })
     writeFileSync(join(folder, name), note, { mode: 0o600 })
@@ -35,24 +42,25 @@ export function livingPid(folder: string, name: string): number | null {
   return noted !== null && startTime(noted.pid) === noted.start ? noted.pid : null
 }
 
-/**
- * Ends what a launcher before us left behind, and waits until it is gone: SIGTERM to the group,
- * SIGKILL after `graceMs`.
- */
-export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
-  const names = listed(folder)
-  const strays = names.map((name) => livingPid(folder, name)).filter((pid) => pid !== null)
-  for (const pid of strays) signalGroup(pid, 'SIGTERM')
-  const steps = Math.ceil(graceMs / 50)
-  for (let step = 0; step < steps && strays.some(isAlive); step++) await pause(50)
-  for (const pid of strays) signalGroup(pid, 'SIGKILL')
-  for (let step = 0; step < 40 && strays.some(isAlive); step++) await pause(50)
-  for (const name of names) forgetPid(folder, name)
-  return strays
+/** Every pid file in `folder`; `pid` is null where the process is gone. */
+export function notedProcesses(
+  folder: string
+): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
+  return listed(folder).map((name) => {
+    const { signal: noted, graceMs } = parsed(readOrNull(join(folder, name)) ?? '')
+    const signal = stopSignals.find((one) => one === noted)
+    const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
+    return { name, pid: livingPid(folder, name), stop }
+  })
+}
+
+/** When the process noted under `name` started, by the file system's clock; 0 if there is none. */
+export function startedAt(folder: string, name: string): number {
+  return statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
 }
 
 /** Signals a process group; false for one that is gone already, or became another user's. */
-export function signalGroup(pid: number, signal: NodeJS.Signals): boolean {
+export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
   try {
     process.kill(-pid, signal)
     return true
@@ -80,10 +88,6 @@ export function startTime(pid: number): string | null {
   }
 }
 
-function isAlive(pid: number): boolean {
-  return startTime(pid) !== null
-}
-
 function listed(folder: string): readonly string[] {
   mkdirSync(folder, { recursive: true, mode: 0o700 })
   return readdirSync(folder)
@@ -103,7 +107,7 @@ function bootId(): string | null {
   return readOrNull('/proc/sys/kernel/random/boot_id')?.trim() ?? null
 }
 
-function parsed(text: string): { pid?: unknown; start?: unknown; boot?: unknown } {
+function parsed(text: string): Partial<Record<keyof PidFile | keyof StopOptions, unknown>> {
   try {
     const value: unknown = JSON.parse(text)
     return typeof value === 'object' && value !== null ? value : {}
@@ -120,10 +124,4 @@ function readOrNull(path: string): string | null {
     if (error instanceof Error && 'code' in error) return null
     throw error
   }
-}
-
-async function pause(ms: number): Promise<void> {
-  await new Promise((resolve) => {
-    setTimeout(resolve, ms)
-  })
 }

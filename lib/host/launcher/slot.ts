@@ -7,6 +7,7 @@ import type { Link, Target } from './link.ts'
 import { within, type Patience } from './patience.ts'
 import { forgetPid, notePid, signalGroup } from './pids.ts'
 import { freePort, someTaken } from './ports.ts'
+import { stopGroup } from './process-group.ts'
 import { leaveAlone, letGo, plain, startProcess, type Dressed } from './start.ts'
 
 export interface SlotOptions {
@@ -32,7 +33,7 @@ export interface Ending {
   readonly drain: Patience | null
   /** From the signal to SIGKILL. */
   readonly graceMs: number
-  /** All of it together; left out: as long as it takes. */
+  /** Limits the drain so that an app that exits promptly is stopped within this time. */
   readonly allMs?: number
 }
 
@@ -45,11 +46,15 @@ const lastWordsMs = 500
 
 /** One process of the app, in a process group of its own, started again if so ordered. */
 export class AppSlot {
+  /** How its release is stopped when the launcher stops. */
+  ending: Ending = { drain: null, graceMs: 5_000 }
   readonly #options: SlotOptions
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
   #tree = ''
   #child: ChildProcess | null = null
+  /** Leads the process group; unlike `#child`, kept while the rest of the group shuts down. */
+  #leader: ChildProcess | null = null
   #channel: Channel | null = null
   #target: Target | null = null
   #status: SlotView['status'] = 'down'
@@ -172,30 +177,23 @@ export class AppSlot {
 
   /** Drains if asked, signals, kills the group in the end. `ended` is the news of it. */
   async end({ drain, graceMs, allMs = Infinity }: Ending): Promise<void> {
-    const untilMs = performance.now() + allMs
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#restart = false
-    const child = this.#child
+    const child = this.#leader
     const order = this.#order
     const target = this.#target
     this.#status = 'ending'
     const drainMs = Math.max(0, allMs - closeMs)
     const lost =
       drain !== null && target !== null ? await this.#drain(target, within(drain, drainMs)) : 0
-    if (this.#child === child && child?.pid !== undefined) {
-      const { pid } = child
-      const gone = this.#whenGone()
-      signalGroup(pid, drain === null ? 'SIGTERM' : (this.#order?.signal ?? 'SIGTERM'))
-      const leftMs = Math.max(0, Math.min(graceMs, untilMs - performance.now()))
-      const kill = setTimeout(() => signalGroup(pid, 'SIGKILL'), leftMs)
-      if (this.#child !== null) await gone
-      clearTimeout(kill)
+    if (this.#leader === child && child?.pid !== undefined) {
+      await stopGroup(child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs })
+      if (this.#child === child) await this.#whenGone()
+      setTimeout(() => letGo(child), lastWordsMs).unref()
     }
     // Asked twice, ended once: a drain that was cut short finds its work done, and may find another
     // process here, which is not to be ended.
     if (this.#order !== order) return
-    // What it left behind in its group goes with it, and what left its group too.
-    if (child?.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
     await this.#tidy(this.#options.sweep())
     if (this.#order !== order) return
     this.#clear()
@@ -207,6 +205,7 @@ export class AppSlot {
     const child = this.#child
     if (child === null) return
     this.#child = null
+    this.#leader = null
     this.#order = null
     this.#channel?.close()
     leaveAlone(child)
@@ -255,6 +254,7 @@ export class AppSlot {
       dress
     })
     this.#child = child
+    this.#leader = child
     this.#tree = order.release
     this.#target = { ports, links: new Set<Link>(), counts: this.#counts, served: false }
     this.#status = 'up'
@@ -264,7 +264,7 @@ export class AppSlot {
     child.once('exit', (code, signal) => void this.#exited(child, code, signal))
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
-    notePid(pids, name, child.pid)
+    notePid(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs })
     news({ slot: name, what: 'started', pid: child.pid, ports })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
@@ -301,12 +301,13 @@ export class AppSlot {
   }
 
   async #exited(child: ChildProcess, code: number | null, signal: string | null): Promise<void> {
-    setTimeout(() => letGo(child), lastWordsMs).unref()
     if (this.#child !== child) return
     this.#child = null
     forgetPid(this.#options.pids, this.#options.name)
     for (const resolve of this.#gone.splice(0)) resolve()
     if (this.#status === 'ending') return
+    setTimeout(() => letGo(child), lastWordsMs).unref()
+    this.#leader = null
     this.#status = 'down'
     this.#channel?.close()
     // What it started must not hold its port or its state.
@@ -370,6 +371,7 @@ export class AppSlot {
     this.#channel?.close()
     this.#order = null
     this.#child = null
+    this.#leader = null
     this.#channel = null
     this.#target = null
     this.#status = 'down'

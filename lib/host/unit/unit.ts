@@ -1,3 +1,4 @@
+import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../base/errors.ts'
 
 /** One home as a service of its own. */
@@ -21,8 +22,10 @@ export interface UnitFile {
 
 /** Restarting cures neither a wrong configuration nor an era that is not supported. */
 const incurable = '2 40'
-/** Longer than an app drains, so that systemd does not cut it short. */
-const stopSeconds = 60
+/** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */
+const stopSeconds = 3_700
+/** Exit codes after SIGINT and SIGTERM. */
+const successLine = 'SuccessExitStatus=130 143'
 
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9.-]{0,63}$/
 
@@ -34,6 +37,14 @@ export function unitFiles(unit: UnitOf): readonly UnitFile[] {
     text: socketText(unit, socket)
   }))
   return [{ file: serviceFile(unit.name), text: serviceText(unit) }, ...sockets]
+}
+
+/** Whether `found` is `text` as an earlier version generated it, and so safe to replace. */
+export function isOutdatedUnit(found: string, text: string): boolean {
+  const earlier = text
+    .replace(`${successLine}\n`, '')
+    .replace(`TimeoutStopSec=${stopSeconds}`, 'TimeoutStopSec=60')
+  return found === earlier
 }
 
 /** Name of the service file of a home. */
@@ -73,6 +84,7 @@ function serviceText({ name, home, config, program, sockets }: UnitOf): string {
     'Restart=always',
     'RestartSec=1',
     `RestartPreventExitStatus=${incurable}`,
+    successLine,
     '# SIGTERM to the launcher alone, which lets the app finish first.',
     'KillMode=mixed',
     `TimeoutStopSec=${stopSeconds}`,
@@ -118,6 +130,11 @@ function quoted(word: string): string {
   return `"${safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }
 
+function isListenStream(address: string): boolean {
+  const [, v6 = '', v4 = '', port] = /^(?:\[([\w:.]+)\]|([\d.]+)):(\d+)$/.exec(address) ?? []
+  return (isIPv6(v6) || isIPv4(v4)) && Number(port) > 0 && Number(port) <= 65_535
+}
+
 function checkUnit({ name, home, config, program, sockets }: UnitOf): void {
   if (!namePattern.test(name)) {
     throw new OtaError('USAGE', `"${name}" is no name for a service`, {
@@ -128,9 +145,9 @@ function checkUnit({ name, home, config, program, sockets }: UnitOf): void {
     if (/\p{Cc}/u.test(text)) throw new OtaError('USAGE', 'a path with a control character')
   }
   for (const socket of sockets) {
-    if (/^[a-z0-9]+$/.test(socket.name) && /^[\w.:[\]-]+$/.test(socket.address)) continue
+    if (/^[a-z0-9]+$/.test(socket.name) && isListenStream(socket.address)) continue
     throw new OtaError('USAGE', `systemd cannot hold the socket "${socket.name}"`, {
-      hint: 'a name of letters and digits, and an address HOST:PORT'
+      hint: 'a name of letters and digits, and an address IP:PORT with a port other than 0'
     })
   }
 }

@@ -1,0 +1,69 @@
+import { readdirSync, readFileSync } from 'node:fs'
+import { errnoOf } from '../failure.ts'
+import { forgetPid, notedProcesses, signalGroup, type StopOptions } from './pids.ts'
+
+const pollMs = 10
+/** A process in uninterruptible I/O can outlast SIGKILL. */
+const killWaitMs = 2_000
+
+/** Stops what an earlier launcher left running; `graceMs` applies where it recorded none. */
+export async function endStrays(folder: string, graceMs: number): Promise<readonly number[]> {
+  const noted = notedProcesses(folder)
+  await Promise.all(
+    noted.map(async ({ name, pid, stop }) => {
+      if (pid !== null) await stopGroup(pid, stop ?? { signal: 'SIGTERM', graceMs })
+      forgetPid(folder, name)
+    })
+  )
+  return noted.flatMap(({ pid }) => pid ?? [])
+}
+
+/**
+ * Signals a process group and waits for all its members, since a wrapper script exits before the
+ * server it started. Kills those that remain after the grace period.
+ */
+export async function stopGroup(group: number, { signal, graceMs }: StopOptions): Promise<void> {
+  if (!signalGroup(group, signal)) return
+  // A stopped process cannot handle the signal.
+  signalGroup(group, 'SIGCONT')
+  await waitUntilEmpty(group, graceMs)
+  if (signalGroup(group, 'SIGKILL')) await waitUntilEmpty(group, killWaitMs)
+}
+
+async function waitUntilEmpty(group: number, timeoutMs: number): Promise<void> {
+  const deadline = performance.now() + timeoutMs
+  let member: string | undefined = String(group)
+  while (performance.now() < deadline && signalGroup(group, 0)) {
+    // Zombies accept signals too, and a container without an init never reaps them.
+    if (process.platform === 'linux' && !isRunningIn(group, member)) {
+      // A scan misses a member that forks and exits during it, so an empty one is repeated.
+      member = findMember(group) ?? findMember(group)
+      if (member === undefined) return
+    }
+    await new Promise((resolve) => {
+      setTimeout(resolve, pollMs)
+    })
+  }
+}
+
+function findMember(group: number): string | undefined {
+  try {
+    return readdirSync('/proc').find((name) => /^\d+$/.test(name) && isRunningIn(group, name))
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    // Out of descriptors, for example: keep waiting.
+    return String(group)
+  }
+}
+
+function isRunningIn(group: number, pid: string): boolean {
+  try {
+    const stat = readFileSync(`/proc/${pid}/stat`, 'utf8')
+    const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
+    const [state, pgrp, threads] = [fields[0], Number(fields[2]), Number(fields[17])]
+    return pgrp === group && (state !== 'Z' || threads > 1)
+  } catch (error) {
+    if (errnoOf(error) === null) throw error
+    return false
+  }
+}
