@@ -17,6 +17,7 @@ export class Said {
   readonly #network: Bytes
   readonly #pair: KeyPair
   readonly #byKey = new Map<string, Evidence>()
+  #lastWriteFailed = false
 
   private constructor(disk: Disk, path: string, network: Bytes, pair: KeyPair) {
     this.#disk = disk
@@ -50,14 +51,14 @@ export class Said {
     const out: Evidence[] = []
     const fresh = new Map<string, Evidence>()
     for (const draft of drafts) {
-      const key = keyOf(draft)
+      const key = draftKey(draft)
       const held = this.#byKey.get(key) ?? fresh.get(key)
       const evidence = held ?? signEvidence(this.#network, this.#pair, draft, tsS)
       if (held === undefined) fresh.set(key, evidence)
       out.push(evidence)
     }
     if (fresh.size === 0) return out
-    await this.#disk.append(this.#path, concat([...fresh.values()].map(framed)))
+    await this.#append([...fresh.values()])
     // Only now is it said: what never reached the disk would be signed anew, under another time.
     for (const [key, evidence] of fresh) this.#byKey.set(key, evidence)
     return out
@@ -71,6 +72,16 @@ export class Said {
     await this.#disk.writeDurable(this.#path, concat(this.all().map(framed)))
   }
 
+  /** A failed append may leave a partial record that would hide later ones, so rewrite the file. */
+  async #append(records: readonly Evidence[]): Promise<void> {
+    const mustRewrite = this.#lastWriteFailed
+    const bytes = concat((mustRewrite ? [...this.all(), ...records] : records).map(framed))
+    this.#lastWriteFailed = true
+    if (mustRewrite) await this.#disk.writeDurable(this.#path, bytes)
+    else await this.#disk.append(this.#path, bytes)
+    this.#lastWriteFailed = false
+  }
+
   async #load(bytes: Bytes): Promise<void> {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
     let at = 0
@@ -78,7 +89,7 @@ export class Said {
       const end = at + 2 + view.getUint16(at, true)
       const evidence = end <= bytes.byteLength ? this.#read(bytes.subarray(at + 2, end)) : null
       if (evidence === null) break
-      this.#byKey.set(keyOf(evidence), evidence)
+      this.#byKey.set(draftKey(evidence), evidence)
       at = end
     }
     if (at < bytes.byteLength) await this.#disk.truncate(this.#path, at)
@@ -95,7 +106,8 @@ export class Said {
   }
 }
 
-function keyOf({ subject, stage, interval, seq, body }: EvidenceDraft): string {
+/** A node may sign only one record per key. */
+export function draftKey({ subject, stage, interval, seq, body }: EvidenceDraft): string {
   return [body.tag, subject.join('.'), stage, interval, seq].join(' ')
 }
 

@@ -1,7 +1,8 @@
 import type { Bytes } from '../base/bytes.ts'
 import { dueMs } from '../cutover/edges/tick.ts'
-import { draftVote, type Ballot } from '../rollout/assent/ballot.ts'
-import { decide } from '../rollout/decide/decide.ts'
+import { FirstInstallCheck } from '../replica/first-install.ts'
+import { Participant } from '../replica/participant.ts'
+import type { Ballot } from '../rollout/assent/ballot.ts'
 import type { Condition, Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
@@ -19,7 +20,6 @@ import type { NodeOptions, NodeParts, NodePorts } from './ports.ts'
 import type { Queue } from './queue.ts'
 import { enrolments } from './readings.ts'
 import { Room } from './room.ts'
-import { Sources } from './sources.ts'
 import type { Teller } from './teller.ts'
 import type { Operator } from './operator/operator.ts'
 
@@ -40,7 +40,7 @@ export interface MindParts {
   readonly eras: Eras
   readonly nowMs: () => number
   /** Writes down what the evidence must not forget. */
-  readonly keep: () => Promise<void>
+  readonly keep: () => Promise<unknown>
 }
 
 /**
@@ -49,7 +49,8 @@ export interface MindParts {
  */
 export class Mind {
   readonly #given: MindParts
-  readonly #sources = new Sources()
+  readonly #firstInstall = new FirstInstallCheck()
+  readonly #participant: Participant
   readonly #room: Room
   #memory: RolloutMemory = emptyMemory
   #decision: Decision | null = null
@@ -60,6 +61,11 @@ export class Mind {
   constructor(given: MindParts) {
     this.#given = given
     const { hands, parts } = given
+    this.#participant = new Participant({
+      ...parts,
+      nodeKey: given.options.pair.key,
+      persist: (memory, nowMs) => this.#persist(memory, nowMs)
+    })
     this.#room = new Room({ hands, roomText: parts.roomText ?? nothing })
     const text = given.parts.machine.notes.get('rollout')
     // Our own text: the journal has checked that it is whole.
@@ -99,6 +105,7 @@ export class Mind {
 
   /** The network is there: from now on its events are looked at. */
   open(): void {
+    this.#participant.republish()
     this.#isOpen = true
   }
 
@@ -109,23 +116,19 @@ export class Mind {
 
   /** A feed brought the statement of this id. */
   heardFrom(feed: Bytes, id: Bytes): void {
-    this.#sources.fromFeed(feed, id)
+    this.#firstInstall.fromFeed(feed, id)
   }
 
   /** Signs the vote of this node's slot and spreads it; false if exactly that stands already. */
   async vote(ballot: Ballot): Promise<boolean> {
-    const { parts, options, queue, nowMs } = this.#given
-    const { authority, pool, said, wire } = parts
-    return await queue.add(async () => {
-      const now = nowMs()
-      const { believed } = authority
-      const nodeKey = options.pair.key
-      const draft = draftVote({ believed, pool, nodeKey, said: said.all(), nowMs: now }, ballot)
-      if (draft === null) return false
-      for (const vote of await said.say([draft], Math.floor(now / 1_000))) wire.publish(vote.wire)
-      this.lookSoon()
-      return true
-    })
+    const { queue, nowMs } = this.#given
+    // A refused vote is the caller's error. Thrown inside the queue, it would stop the daemon.
+    const [result] = await queue.add(() =>
+      Promise.allSettled([this.#participant.vote(ballot, nowMs())])
+    )
+    if (result.status === 'rejected') throw result.reason
+    if (result.value) this.lookSoon()
+    return result.value
   }
 
   lookSoon(): void {
@@ -148,7 +151,7 @@ export class Mind {
   }
 
   async #look(): Promise<void> {
-    const { ports, parts, hands, teller, outlook, nowMs: now } = this.#given
+    const { ports, parts, options, hands, teller, outlook, nowMs: now } = this.#given
     const { believed } = parts.authority
     const steadyMs = ports.clock.steadyMs()
     const nowMs = now()
@@ -160,20 +163,14 @@ export class Mind {
     await this.#given.eras.look()
     await this.#room.look(steadyMs)
     await this.#given.keep()
-    const decision = this.#decide({ nowMs, steadyMs, trustSettled: leftMs === 0 })
-    if (decision.memory !== this.#memory) {
-      await parts.machine.note('rollout', JSON.stringify(decision.memory))
-      const isEnrolled = enrolments(decision.memory) > enrolments(this.#memory)
-      this.#memory = decision.memory
-      if (isEnrolled) await parts.readings?.cut(nowMs)
-    }
-    const statements = await parts.said.say(decision.say, Math.floor(nowMs / 1_000))
-    for (const statement of statements) parts.wire.publish(statement.wire)
+    const input = inputOf(parts, options, this.#holdings(leftMs === 0), { nowMs, steadyMs })
+    const { decision, published } = this.#participant.step(input)
+    const hasPublished = (await published) > 0
     for (const { event, facts } of changesOf(this.#decision, decision)) teller.tell(event, facts)
     this.#decision = decision
     const orders = ordersOf(decision, hands.state, believed)
     for (const event of orders) await hands.step(event)
-    if (statements.length > 0) this.lookSoon()
+    if (hasPublished) this.lookSoon()
     this.#armTimer(nowMs, leftMs)
   }
 
@@ -183,13 +180,13 @@ export class Mind {
     return inputOf(parts, options, this.#holdings(true), at)
   }
 
-  #decide(at: {
-    readonly nowMs: number
-    readonly steadyMs: number
-    readonly trustSettled: boolean
-  }): Decision {
-    const { parts, options } = this.#given
-    return decide(inputOf(parts, options, this.#holdings(at.trustSettled), at))
+  async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
+    if (memory === this.#memory) return
+    const { parts } = this.#given
+    await parts.machine.note('rollout', JSON.stringify(memory))
+    const isEnrolled = enrolments(memory) > enrolments(this.#memory)
+    this.#memory = memory
+    if (isEnrolled) await parts.readings?.cut(nowMs)
   }
 
   #holdings(trustSettled: boolean): Holdings {
@@ -210,10 +207,8 @@ export class Mind {
   #settleMs(steadyMs: number): number | null {
     const { parts, hands } = this.#given
     const { believed } = parts.authority
-    const version = believed.trust?.body.version
-    const peersAgree = parts.wire.peers().filter((peer) => peer.trustVersion === version).length
-    const runs = hands.state.pointer !== null
-    return this.#sources.leftMs(believed, { peersAgree, runs }, steadyMs)
+    const observed = { peers: parts.wire.peers(), isInstalled: hands.state.pointer !== null }
+    return this.#firstInstall.leftMs(believed, observed, steadyMs)
   }
 
   #armTimer(nowMs: number, settleMs: number | null): void {

@@ -2,6 +2,8 @@ import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { OtaError, type Facts } from '../base/errors.ts'
 import { Life } from '../base/life.ts'
+import { EvidenceStore } from '../replica/evidence-store.ts'
+import { Replication, trackAuthority } from '../replica/replication.ts'
 import type { Choice } from '../rollout/assent/ballot.ts'
 import type { Moment } from '../rollout/decide/against.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
@@ -13,7 +15,6 @@ import { clear, forget, rollBack, stay } from './operator/by-hand.ts'
 import { judgeNow, type Guarded } from './guards.ts'
 import { Hands } from './hands.ts'
 import { lookAtFiles } from './files/intact.ts'
-import { KeptFile } from './kept.ts'
 import { Mind } from './mind.ts'
 import { Operator } from './operator/operator.ts'
 import { Outlook } from './outlook.ts'
@@ -26,9 +27,6 @@ import { Teller } from './teller.ts'
 import type { StatusView, WhyView } from './views.ts'
 import { whyOf } from './why.ts'
 import { releaseNamed } from './operator/words.ts'
-
-/** First byte of evidence on the wire; a statement has another. */
-const evidenceByte = 0x01
 
 /**
  * One node. Its hands do what the upgrade machine says and its mind asks what to do in the fleet;
@@ -46,7 +44,7 @@ export class Node extends Life {
   readonly #mind: Mind
   readonly #operator: Operator
   readonly #eras: Eras
-  #kept: KeptFile | null = null
+  #kept: EvidenceStore | null = null
 
   /** `failed` hears of an error after which this process cannot go on: its next start recovers. */
   constructor(
@@ -104,10 +102,9 @@ export class Node extends Life {
     })
     // First of all: a brake must not be forgotten by a hand-over that recovery goes on with.
     const path = `${machine.home.path}/evidence`
-    this.#kept = await KeptFile.open(disk, log, { path, pool, nowMs: this.#nowMs() })
+    this.#kept = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#nowMs() })
     authority.protect(() => this.#inUse())
-    const hadDigest = (digest: Bytes) => authority.hadDigest(digest)
-    pool.setContext({ believed: authority.believed, hadDigest })
+    this.own(trackAuthority(pool, authority))
     await this.#hands.recover()
     // The date may have come while nobody was here, and no network is needed to know it.
     await this.#queue.add(async () => await this.#eras.look())
@@ -115,16 +112,23 @@ export class Node extends Life {
 
   /** Store and wire are open: take part in the network. */
   async attach(): Promise<void> {
-    const { authority, pool, said, store, wire } = this.#parts
-    this.own({ close: wire.onStream((stream, peer) => store.replicate(stream, peer)) })
-    this.own({ close: store.onBlock(async (feed, _, bytes) => await this.#fromFeed(feed, bytes)) })
+    const { authority, pool, store, wire } = this.#parts
     this.own({ close: store.onAlarm(({ code, text }) => this.#teller.alarm(code, text)) })
-    this.own({ close: wire.onChange(() => this.#mind.lookSoon()) })
-    this.own({ close: authority.onChange(() => this.#queue.push(() => this.#believes())) })
-    pool.setContext({ believed: authority.believed })
-    for (const { wire: bytes } of said.all()) wire.publish(bytes)
+    const replication = new Replication(
+      { clock: this.#ports.clock, authority, pool, store, wire },
+      {
+        onChange: () => this.#mind.lookSoon(),
+        onFeedStatement: (feed, id) => this.#mind.heardFrom(feed, id),
+        onFeedEvidence: ({ answer, code }) => {
+          if (code !== undefined) this.#teller.tell('evidence', { answer, code })
+        },
+        schedule: (task) => this.#queue.push(task)
+      }
+    )
+    this.own(replication)
     this.#mind.open()
-    await this.#queue.add(async () => await this.#believes())
+    await this.#queue.add(() => replication.ready())
+    this.#mind.lookSoon()
     this.#hands.open()
     const alarm = (code: Code, text: string): void => this.#teller.alarm(code, text)
     const intact = { verify: this.#parts.verify, runs: () => this.runs(), alarm }
@@ -304,29 +308,6 @@ export class Node extends Life {
     const against = isNear && judged.tag === 'confirmed' ? this.#mind.wishAgainst(known.id) : null
     if (against === null) return judged
     return { tag: 'withhold', why: against.text, code: 'HELD' }
-  }
-
-  async #believes(): Promise<void> {
-    const { authority, pool, store } = this.#parts
-    const { believed } = authority
-    pool.setContext({ believed })
-    await store.openFeeds(believed.trust?.body.feeds ?? [])
-    this.#mind.lookSoon()
-  }
-
-  async #fromFeed(feed: Bytes, bytes: Bytes): Promise<boolean> {
-    if (bytes[0] === evidenceByte) return this.#evidenceFromFeed(bytes)
-    const verdict = await this.#parts.authority.intake(bytes, 'feed')
-    if (verdict.id !== null && verdict.tag !== 'refused') this.#mind.heardFrom(feed, verdict.id)
-    return verdict.tag !== 'refused'
-  }
-
-  /** Into the pool, and if it is news on to the peers: a brake in a feed acts like any other. */
-  #evidenceFromFeed(bytes: Bytes): boolean {
-    const { answer, code } = this.#parts.wire.publish(bytes)
-    if (code !== undefined) this.#teller.tell('evidence', { answer, code })
-    if (answer === 'accepted') this.#mind.lookSoon()
-    return answer === 'accepted' || answer === 'duplicate'
   }
 
   async #shown(): Promise<Shown> {

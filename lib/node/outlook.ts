@@ -1,18 +1,13 @@
 import { toHex, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
-import { HOUR, MINUTE } from '../base/units.ts'
 import type { Claim } from '../crowd/acts/types.ts'
 import type { PoolView } from '../crowd/pool-view.ts'
+import { beaconAlarm, SearchTrigger } from '../replica/search-trigger.ts'
 import type { Believed } from '../trust/belief/believed.ts'
 import { fromName } from '../trust/names.ts'
 import { refusals } from '../trust/views/permission.ts'
 import type { NodeParts } from './ports.ts'
 import type { Teller } from './teller.ts'
-
-/** A beacon is missed for so long before anybody is told and the search begins (S37). */
-const lateMs = HOUR
-/** One pass of the search ladder: six rungs of five minutes each. */
-const ladderMs = 30 * MINUTE
 
 export interface OutlookParts {
   readonly pool: Pick<PoolView, 'freshness' | 'claim' | 'attestations'>
@@ -29,12 +24,11 @@ export interface OutlookParts {
 export class Outlook {
   readonly #parts: OutlookParts
   #standing = new Map<Code, string>()
-  #isSearching = false
-  /** The claim of a minority that was searched for, and since when. */
-  #searched: { readonly digest: string; readonly sinceMs: number } | null = null
+  readonly #search: SearchTrigger
 
   constructor(parts: OutlookParts) {
     this.#parts = parts
+    this.#search = new SearchTrigger(parts.pool, parts.wire)
   }
 
   /** Codes of what stands now. */
@@ -44,9 +38,9 @@ export class Outlook {
 
   /** `runs`: names of the release in use and of the one before it. */
   look(believed: Believed, nowMs: number, runs: Runs): void {
-    const { pool, wire, teller } = this.#parts
+    const { pool, teller } = this.#parts
     const now = new Map<Code, string>()
-    const late = this.#late(nowMs)
+    const late = beaconAlarm(pool, nowMs)
     const claim = pool.claim(nowMs)
     if (late !== null) now.set(late, 'no beacon was heard in time')
     if (claim?.alarm === true) now.set(claim.code, textOf(claim))
@@ -57,25 +51,7 @@ export class Outlook {
     }
     for (const code of this.#standing.keys()) if (!now.has(code)) teller.tell('over', { code })
     this.#standing = now
-    const searches = late !== null || (claim !== null && this.#isSought(claim, nowMs))
-    if (searches !== this.#isSearching) wire.search(searches)
-    this.#isSearching = searches
-  }
-
-  /** Who has just begun to listen is not late: its first hour counts from there. */
-  #late(nowMs: number): 'STALE' | 'FROZEN' | null {
-    const fresh = this.#parts.pool.freshness(nowMs)
-    if (fresh.state === 'none' || fresh.state === 'fresh') return null
-    if (fresh.state === 'frozen') return 'FROZEN'
-    return nowMs - fresh.sinceMs >= lateMs ? 'STALE' : null
-  }
-
-  /** What most beacons say is searched for as long as they say it; a minority's word once (S40). */
-  #isSought(claim: Claim, nowMs: number): boolean {
-    if (claim.majority) return true
-    const digest = toHex(claim.digest)
-    if (this.#searched?.digest !== digest) this.#searched = { digest, sinceMs: nowMs }
-    return nowMs < this.#searched.sinceMs + ladderMs
+    this.#search.update(nowMs)
   }
 
   #disputes({ releases }: Believed, nowMs: number): readonly string[] {

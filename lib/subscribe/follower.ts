@@ -3,24 +3,28 @@ import { isOtaError, OtaError } from '../base/errors.ts'
 import { MINUTE } from '../base/units.ts'
 import { inBackground, Life } from '../base/life.ts'
 import { Authority } from '../authority/authority.ts'
+import { Said } from '../authority/said.ts'
 import { Pool } from '../crowd/pool.ts'
-import type { Offer } from '../crowd/ports.ts'
 import type { Store } from '../feed/store.ts'
 import type { Wire } from '../gossip/wire.ts'
-import { draftVote, type Choice } from '../rollout/assent/ballot.ts'
-import { decide } from '../rollout/decide/decide.ts'
-import type { Decision } from '../rollout/decide/decision.ts'
-import type { EraFacts } from '../rollout/decide/input.ts'
+import { EvidenceStore } from '../replica/evidence-store.ts'
+import { FirstInstallCheck } from '../replica/first-install.ts'
+import { openIdentity, type Identity } from '../replica/identity.ts'
+import { Participant } from '../replica/participant.ts'
+import { Replication, trackAuthority } from '../replica/replication.ts'
+import { SearchTrigger } from '../replica/search-trigger.ts'
+import type { Choice } from '../rollout/assent/ballot.ts'
+import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 import { admittedReleases } from '../trust/belief/order.ts'
 import { parseJoin } from '../trust/join.ts'
-import { fromName, toName } from '../trust/names.ts'
+import { toName, fromName } from '../trust/names.ts'
 import { resumeNumber } from '../trust/views/permission.ts'
 import { signedDateMs } from '../trust/views/signed-date.ts'
 import { Eras } from './eras.ts'
 import type { Events } from './events.ts'
 import { gaugeOf } from './gauge.ts'
-import { openIdentity, type Identity } from './identity.ts'
 import { describe, treeFor } from './info.ts'
 import { inputOf } from './input.ts'
 import { Memory } from './memory.ts'
@@ -29,11 +33,9 @@ import { readParams, valuesOf, withParams, type ParamsOf } from './params.ts'
 import { makeStore, makeWire, type Machine } from './parts.ts'
 import { peerInfo, PeerTeller } from './peers.ts'
 import { permitted } from './permitted.ts'
-import { Settled } from './settled.ts'
 import { Soonest } from './soonest.ts'
 import { Teller } from './teller.ts'
 import { afterFailed, afterRunning } from './trial.ts'
-import { Voice } from './voice.ts'
 import type {
   EraInfo,
   FailureCause,
@@ -46,8 +48,6 @@ import type {
 
 /** Events in quick succession are looked at together. */
 const gatherMs = 200
-/** First byte of evidence, which a feed may carry beside statements. */
-const evidenceByte = 0x01
 /** Windows and clocks move without an event. */
 const lookMs = MINUTE
 /** A turn whose bytes could not be had is told again. */
@@ -61,7 +61,8 @@ interface Parts {
   readonly pool: Pool
   readonly store: Store
   readonly wire: Wire
-  readonly voice: Voice
+  readonly participant: Participant
+  readonly search: SearchTrigger
 }
 
 /**
@@ -74,7 +75,7 @@ export class Follower extends Life {
   readonly #options: SubscribeOptions
   readonly #platform: string
   readonly #events: Events
-  readonly #settled = new Settled()
+  readonly #firstInstall = new FirstInstallCheck()
   readonly #teller: Teller
   readonly #outlook: Outlook
   readonly #peers: PeerTeller
@@ -99,61 +100,64 @@ export class Follower extends Life {
 
   protected override async start(): Promise<void> {
     const { clock, dice, disk, log } = this.#machine
-    const { folder, network, running } = this.#options
+    const { folder, network, running, invite, slot } = this.#options
     for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
-    const identity = await openIdentity(
-      { disk, dice, nowMs: clock.wallMs() },
-      folder,
-      this.#options
-    )
+    const identity = await openIdentity({ disk, dice, nowMs: clock.wallMs() }, folder, {
+      format: 'raw',
+      invite,
+      slot
+    })
     const memory = this.own(await Memory.open(disk, log, folder))
     if (running !== undefined && memory.value.running === null) memory.set({ running })
     const nowMs = (): number => clock.wallMs()
     const authority = await Authority.open(disk, log, { folder, join: parseJoin(network), nowMs })
-    const pool = new Pool(authority.believed, { own: identity.pair.key })
-    // First of all: a brake heard before a restart runs on from when it was heard (S104).
-    pool.restore(memory.value.kept, nowMs())
-    const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
-    pool.setContext({ believed: authority.believed, hadDigest })
+    const pool = new Pool(authority.believed, { channel: this.#channel, own: identity.pair.key })
+    this.own(trackAuthority(pool, authority))
+    const evidence = await this.#openEvidence(pool, memory)
     const store = this.own(makeStore(this.#machine, this.#options))
     await store.ready()
     const known = { authority, pool, identity, running: () => memory.value.running }
     const wire = this.own(makeWire(this.#machine, this.#options, known))
     const { pair } = identity
-    const who = { network: authority.believed.network, pair }
-    const publish = (bytes: Bytes): unknown => wire.publish(bytes)
-    const voice = this.own(await Voice.open(folder, who, { disk, memory, publish }))
-    this.#parts = { identity, memory, authority, pool, store, wire, voice }
+    const said = await Said.open(disk, `${folder}/said`, {
+      network: authority.believed.network,
+      pair
+    })
+    const persist = async (rollout: RolloutMemory): Promise<void> => {
+      memory.set({ rollout })
+      await Promise.all([evidence.write(), memory.flush()])
+    }
+    const participant = new Participant({ authority, pool, said, wire, nodeKey: pair.key, persist })
+    this.own(participant).republish()
+    const search = new SearchTrigger(pool, wire)
+    this.#parts = { identity, memory, authority, pool, store, wire, participant, search }
     this.own(this.#next)
     await this.#connect(this.#parts)
     this.#lookIn(0)
   }
 
-  /** Statements come in from feeds and peers; each change is looked at. */
-  async #connect({ authority, pool, store, wire }: Parts): Promise<void> {
-    const stops = [
-      wire.onStream((stream, peer) => store.replicate(stream, peer)),
-      wire.onChange(() => this.#lookIn(gatherMs)),
-      store.onBlock(async (feed, _index, bytes) => {
-        if (bytes[0] === evidenceByte) return isOfUse(wire.publish(bytes))
-        const verdict = await authority.intake(bytes, `feed ${toName(feed)}`)
-        return verdict.tag !== 'refused'
-      }),
-      authority.onChange((believed) => {
-        pool.setContext({ believed })
-        this.#openFeeds().catch(inBackground)
-        this.#lookIn(gatherMs)
-      })
-    ]
-    this.own({ close: () => stops.forEach((stop) => stop()) })
-    await this.#openFeeds()
-    await wire.ready()
+  /** Runs before any peer is heard, so that a brake keeps its original receipt time (S104). */
+  async #openEvidence(pool: Pool, memory: Memory): Promise<EvidenceStore> {
+    const { clock, disk, log } = this.#machine
+    const nowMs = clock.wallMs()
+    const path = `${this.#options.folder}/evidence`
+    const evidence = this.own(await EvidenceStore.open(disk, log, { path, pool, nowMs }))
+    pool.restore(memory.value.kept, nowMs)
+    if (await evidence.write()) memory.set({ kept: [] })
+    return evidence
   }
 
-  async #openFeeds(): Promise<void> {
-    const { authority, store } = this.#open()
-    const { trust } = authority.believed
-    if (trust !== null) await store.openFeeds(trust.body.feeds)
+  async #connect({ authority, pool, store, wire }: Parts): Promise<void> {
+    const replication = new Replication(
+      { clock: this.#machine.clock, authority, pool, store, wire },
+      {
+        onChange: () => this.#lookIn(gatherMs),
+        sourceName: (feed) => `feed ${toName(feed)}`,
+        onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
+      }
+    )
+    await this.own(replication).ready()
+    await wire.ready()
   }
 
   releases(): readonly ReleaseInfo[] {
@@ -172,13 +176,8 @@ export class Follower extends Life {
 
   /** False: exactly this was said before. Throws as `draftVote`. */
   async vote(release: string, choice: Choice, reason: string): Promise<boolean> {
-    const { authority, identity, pool, voice } = this.#open()
-    const nowMs = this.#nowMs()
-    const voter = { believed: authority.believed, pool, nodeKey: identity.pair.key, nowMs }
-    const ballot = { release: fromName(release), choice, reason }
-    const draft = draftVote({ ...voter, said: voice.said }, ballot)
-    if (draft !== null) await voice.say([draft], nowMs)
-    return draft !== null
+    const { participant } = this.#open()
+    return await participant.vote({ release: fromName(release), choice, reason }, this.#nowMs())
   }
 
   runs(): string | null {
@@ -275,6 +274,11 @@ export class Follower extends Life {
     if (!isOtaError(error)) inBackground(error)
   }
 
+  #writeFailed(error: unknown): void {
+    if (!isOtaError(error)) return inBackground(error)
+    this.#machine.log('subscribe.write-failed', { code: error.code, text: error.message })
+  }
+
   #admitted(): readonly KnownRelease[] {
     const { authority } = this.#open()
     return admittedReleases(authority.believed, this.#channel)
@@ -300,20 +304,18 @@ export class Follower extends Life {
   #look(): void {
     if (this.closing) return
     const nowMs = this.#nowMs()
-    const { authority, memory, pool, wire, voice } = this.#open()
+    const { authority, memory, pool, wire, participant, search } = this.#open()
     const { believed } = authority
     const clockSkewMs = wire.clockSkewMs()
     const isSettled = wire.settled(0)
     const eras = this.#eras.look(memory, { believed, pool, clockSkewMs, isSettled, nowMs })
-    const decision = this.#decide(nowMs, eras.facts)
-    memory.set({ rollout: decision.memory, kept: pool.kept() })
-    voice.say(decision.say, nowMs).catch(inBackground)
+    const { decision, published } = participant.step(this.#input(nowMs, eras.facts))
+    // Events do not wait for the write: the app must learn of an abort even on a full disk.
+    published.catch((error: unknown) => this.#writeFailed(error))
     this.#halted = decision.halted
     this.#outlook.look(pool, this.#admitted(), nowMs)
     this.#peers.look(wire.peers())
-    const { state, withheld } = freshnessOf(pool, nowMs)
-    // A search that is on stays on, one that is off stays off.
-    wire.search(state === 'stale' || state === 'frozen' || withheld)
+    search.update(nowMs)
     const { previous } = memory.value
     this.#teller.tell(decision, this.#admitted(), { nowMs, previous })
     const { act } = decision
@@ -333,11 +335,11 @@ export class Follower extends Life {
     return Math.max(this.#machine.clock.wallMs(), signedDateMs(authority.believed))
   }
 
-  #decide(nowMs: number, eras: EraFacts): Decision {
+  #input(nowMs: number, eras: EraFacts): DecideInput {
     const { identity, memory, authority, pool, wire } = this.#open()
     const { believed } = authority
     const steadyMs = this.#machine.clock.steadyMs()
-    const versions = wire.peers().map(({ trustVersion }) => trustVersion)
+    const observed = { peers: wire.peers(), isInstalled: memory.value.running !== null }
     const held = {
       identity,
       believed,
@@ -348,14 +350,10 @@ export class Follower extends Life {
       eras,
       platform: this.#platform,
       channel: this.#channel,
-      trustSettled: this.#settled.look({ believed, versions, steadyMs })
+      trustSettled: this.#firstInstall.leftMs(believed, observed, steadyMs) === 0
     }
-    return decide(inputOf(held, { nowMs, steadyMs }))
+    return inputOf(held, { nowMs, steadyMs })
   }
-}
-
-function isOfUse({ answer }: Offer): boolean {
-  return answer === 'accepted' || answer === 'duplicate'
 }
 
 /** What the factory gives beside the options. */

@@ -1,11 +1,11 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Pool } from '../crowd/pool.ts'
 import type { Wire } from '../gossip/wire.ts'
+import type { Identity } from '../replica/identity.ts'
 import type { DecideInput, EraFacts } from '../rollout/decide/input.ts'
 import { absentFor } from '../rollout/say/absence.ts'
 import type { Believed } from '../trust/belief/believed.ts'
 import { fromName } from '../trust/names.ts'
-import type { Identity } from './identity.ts'
 import type { Remembered } from './memory.ts'
 import { treatmentOf } from './trial.ts'
 

@@ -2,6 +2,7 @@ import { fromHex, fromText, toHex, toText } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
+import { SerialQueue } from '../base/queue.ts'
 import type { Kept } from '../crowd/acts/types.ts'
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { noEras, type EraMemory } from '../rollout/eras/step.ts'
@@ -24,7 +25,7 @@ export interface Remembered {
   readonly eras: EraMemory
   /** What `decide` knows of the rollouts. */
   readonly rollout: RolloutMemory
-  /** What the evidence must not forget: brakes with their receipt, beacons, attestations. */
+  /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
   readonly kept: readonly Kept[]
 }
 
@@ -44,8 +45,9 @@ export class Memory {
   readonly #disk: Disk
   readonly #path: string
   #value: Remembered
-  #text: string
-  #last: Promise<void> = Promise.resolve()
+  /** The file's content; null after a failed write. */
+  #text: string | null
+  readonly #queue = new SerialQueue()
 
   private constructor(disk: Disk, path: string, value: Remembered) {
     this.#disk = disk
@@ -75,22 +77,22 @@ export class Memory {
   /** Remembers, and writes what has changed; writes are in order and the last one wins. */
   set(change: Partial<Remembered>): void {
     this.#value = { ...this.#value, ...change }
-    const text = encode(this.#value)
-    if (text === this.#text) return
-    this.#text = text
-    const write = this.#last.then(() => this.#disk.writeDurable(this.#path, fromText(text)))
-    write.catch(inBackground)
-    // The next write does not depend on the success of this one.
-    this.#last = write.catch(() => undefined)
+    this.flush().catch(inBackground)
   }
 
-  /** Settles when everything is on disk, as far as the disk lets it. */
-  async written(): Promise<void> {
-    await this.#last
+  /** Resolves once the current value is on disk, retrying a failed write; rejects otherwise. */
+  async flush(): Promise<void> {
+    await this.#queue.run(async () => {
+      const text = encode(this.#value)
+      if (text === this.#text) return
+      this.#text = null
+      await this.#disk.writeDurable(this.#path, fromText(text))
+      this.#text = text
+    })
   }
 
   async close(): Promise<void> {
-    await this.written()
+    await this.flush().catch(inBackground)
   }
 }
 

@@ -4,7 +4,7 @@ import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
 import type { Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Dice } from '../../lib/base/ports.ts'
-import { identityOf, joinOfInvite, keptPair, readInvite } from '../../lib/cli/node/identity.ts'
+import { joinOfInvite, readInvite } from '../../lib/cli/node/invite.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { toLine } from '../../lib/publish/papers/line.ts'
 import {
@@ -13,6 +13,7 @@ import {
   encodeInvite
 } from '../../lib/records/authority/membership.ts'
 import { encodeInviteFile, type InviteFile } from '../../lib/records/people.ts'
+import { openIdentity, openKeyPair } from '../../lib/replica/identity.ts'
 import { believeNothing } from '../../lib/trust/belief/settle.ts'
 import { hash } from '../../lib/trust/hash.ts'
 import { admit } from '../../lib/trust/intake/admit.ts'
@@ -59,7 +60,7 @@ interface Given {
 
 async function identity(given: Given = {}) {
   const { disk = new MemoryDisk(), nowMs = testNowMs, invite = null, slot = null } = given
-  return await identityOf({ disk, dice: given.dice ?? dice(0), nowMs }, folder, { invite, slot })
+  return await openIdentity({ disk, dice: given.dice ?? dice(0), nowMs }, folder, { invite, slot })
 }
 
 function slotIn(membership: Bytes | null): number | null {
@@ -186,9 +187,9 @@ test('keys and membership are files of their owner alone', async (t) => {
   }
   const real = realDisk()
   const path = `${await t.tmp()}/node`
-  const pair = await keptPair(real, dice(0, 3), path)
+  const pair = await openKeyPair(real, dice(0, 3), path)
   t.is(((await real.stat(path))?.mode ?? 0) & 0o777, 0o600, 'on a real disk too')
-  t.alike((await keptPair(real, dice(0, 4), path)).key, pair.key)
+  t.alike((await openKeyPair(real, dice(0, 4), path)).key, pair.key)
 })
 
 test('an invite file says where to begin, and another file is refused', async (t) => {

@@ -4,7 +4,7 @@ import { toHex } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
-import { KeptFile } from '../../lib/node/kept.ts'
+import { EvidenceStore } from '../../lib/replica/evidence-store.ts'
 import { attest, beacon, believing, brake } from '../tools/acts.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import {
@@ -37,9 +37,12 @@ function desk(): Desk {
 }
 
 /** A start of the daemon at `nowMs`: a pool of its own, and the file read back into it. */
-async function start({ disk, log }: Desk, nowMs: number): Promise<{ pool: Pool; kept: KeptFile }> {
+async function start(
+  { disk, log }: Desk,
+  nowMs: number
+): Promise<{ pool: Pool; kept: EvidenceStore }> {
   const pool = new Pool(believed)
-  const kept = await KeptFile.open(disk, (event) => log.push(event), { path, pool, nowMs })
+  const kept = await EvidenceStore.open(disk, (event) => log.push(event), { path, pool, nowMs })
   return { pool, kept }
 }
 

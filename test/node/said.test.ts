@@ -91,7 +91,7 @@ test('nothing is said before it is durable; a disk that fails leaves nothing sai
   t.is(late?.tsS, tsS + 60)
   const again = await (await open(disk.fork())).say([draft()], tsS + 120)
   t.alike(again[0]?.wire, late?.wire, 'one number, one statement')
-  t.alike(disk.journal, [`append ${path}`])
+  t.alike(disk.journal, [`write ${path}`], 'rewritten, in case the append was partial')
 })
 
 test('a torn end is cut off wherever the power went, and what was whole stays', async (t) => {

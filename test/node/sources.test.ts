@@ -2,7 +2,7 @@
 import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
-import { Sources, type Sight } from '../../lib/node/sources.ts'
+import { FirstInstallCheck, type Observation } from '../../lib/replica/first-install.ts'
 import type { Believed } from '../../lib/trust/belief/believed.ts'
 import type { Checkpoint } from '../../lib/trust/belief/chain.ts'
 import { believeNothing } from '../../lib/trust/belief/settle.ts'
@@ -35,8 +35,8 @@ function believing(
   )
 }
 
-function peers(peersAgree: number): Sight {
-  return { peersAgree, runs: false }
+function peers(count: number, trustVersion = 1): Observation {
+  return { peers: Array.from({ length: count }, () => ({ trustVersion })), isInstalled: false }
 }
 
 const alone = peers(0)
@@ -44,55 +44,55 @@ const bare = believing([network.first])
 const idOfFirst: Bytes = network.id
 
 test('S93 a checkpoint that is met needs nobody else', (t) => {
-  const sources = new Sources()
+  const check = new FirstInstallCheck()
   const checkpoint = { version: 2, id: idOfStatement(second) }
-  t.is(sources.leftMs(believing([network.first, second], checkpoint), alone, 0), 0)
-  t.is(sources.leftMs(believing([network.first, second, third], checkpoint), alone, 0), 0)
+  t.is(check.leftMs(believing([network.first, second], checkpoint), alone, 0), 0)
+  t.is(check.leftMs(believing([network.first, second, third], checkpoint), alone, 0), 0)
 })
 
 test('S93 below the checkpoint nothing is settled, whoever agrees', (t) => {
   const checkpoint = { version: 2, id: idOfStatement(second) }
   const below = believeNothing(network.id, checkpoint)
-  const sources = new Sources()
-  t.is(sources.leftMs(below, peers(9), 0), null)
-  t.is(sources.leftMs(below, peers(9), 10 * MINUTE), null)
+  const check = new FirstInstallCheck()
+  t.is(check.leftMs(below, peers(9), 0), null)
+  t.is(check.leftMs(below, peers(9), 10 * MINUTE), null)
 })
 
 test('S93 with a bare network id four peers must agree for a minute', (t) => {
-  const sources = new Sources()
-  t.is(sources.leftMs(bare, peers(3), 0), null)
-  t.is(sources.leftMs(bare, peers(3), 10 * MINUTE), null, 'three are not enough, ever')
-  t.is(sources.leftMs(bare, peers(4), 11 * MINUTE), MINUTE)
-  t.is(sources.leftMs(bare, peers(4), 11 * MINUTE + 40 * SECOND), 20 * SECOND)
-  t.is(sources.leftMs(bare, peers(4), 12 * MINUTE), 0)
+  const check = new FirstInstallCheck()
+  t.is(check.leftMs(bare, peers(3), 0), null)
+  t.is(check.leftMs(bare, peers(3), 10 * MINUTE), null, 'three are not enough, ever')
+  t.is(check.leftMs(bare, peers(4), 11 * MINUTE), MINUTE)
+  t.is(check.leftMs(bare, peers(4), 11 * MINUTE + 40 * SECOND), 20 * SECOND)
+  t.is(check.leftMs(bare, peers(4), 12 * MINUTE), 0)
 })
 
 test('S93 the minute begins anew when one of the four goes', (t) => {
-  const sources = new Sources()
-  t.is(sources.leftMs(bare, peers(4), 0), MINUTE)
-  t.is(sources.leftMs(bare, peers(3), 59 * SECOND), null)
-  t.is(sources.leftMs(bare, peers(4), 60 * SECOND), MINUTE)
+  const check = new FirstInstallCheck()
+  t.is(check.leftMs(bare, peers(4), 0), MINUTE)
+  t.is(check.leftMs(bare, peers(3), 59 * SECOND), null)
+  t.is(check.leftMs(bare, peers(4), 60 * SECOND), MINUTE)
 })
 
 test('S93 the minute begins anew for a trust that follows: four old keys cannot rush it', (t) => {
-  const sources = new Sources()
-  t.is(sources.leftMs(bare, peers(4), 0), MINUTE)
-  t.is(sources.leftMs(bare, peers(4), 2 * MINUTE), 0)
+  const check = new FirstInstallCheck()
+  t.is(check.leftMs(bare, peers(4), 0), MINUTE)
+  t.is(check.leftMs(bare, peers(4), 2 * MINUTE), 0)
   const next = believing([network.first, second])
-  t.is(sources.leftMs(next, peers(4), 2 * MINUTE), MINUTE)
-  t.is(sources.leftMs(next, peers(4), 3 * MINUTE), 0)
+  t.is(check.leftMs(next, peers(4, 2), 2 * MINUTE), MINUTE)
+  t.is(check.leftMs(next, peers(4, 2), 3 * MINUTE), 0)
 })
 
 test('S93 two feeds do what four peers do, one feed twice does not', (t) => {
-  const sources = new Sources()
-  sources.fromFeed(idOf(1), idOfFirst)
-  sources.fromFeed(idOf(1), idOfFirst)
-  t.is(sources.leftMs(bare, alone, 0), null)
-  sources.fromFeed(idOf(2), idOfStatement(second))
-  t.is(sources.leftMs(bare, alone, 0), null, 'the other one brought another trust')
-  sources.fromFeed(idOf(2), idOfFirst)
-  t.is(sources.leftMs(bare, alone, 0), MINUTE)
-  t.is(sources.leftMs(bare, alone, MINUTE), 0)
+  const check = new FirstInstallCheck()
+  check.fromFeed(idOf(1), idOfFirst)
+  check.fromFeed(idOf(1), idOfFirst)
+  t.is(check.leftMs(bare, alone, 0), null)
+  check.fromFeed(idOf(2), idOfStatement(second))
+  t.is(check.leftMs(bare, alone, 0), null, 'the other one brought another trust')
+  check.fromFeed(idOf(2), idOfFirst)
+  t.is(check.leftMs(bare, alone, 0), MINUTE)
+  t.is(check.leftMs(bare, alone, MINUTE), 0)
 })
 
 test('S93 two valid successors of one trust settle never, also with a checkpoint before', (t) => {
@@ -100,15 +100,30 @@ test('S93 two valid successors of one trust settle never, also with a checkpoint
   for (const told of [null, checkpoint]) {
     const forked = believing([network.first, second, rival], told)
     t.ok(forked.fork.length > 0)
-    const sources = new Sources()
-    for (const feed of [1, 2]) sources.fromFeed(idOf(feed), forked.trust!.id)
-    t.is(sources.leftMs(forked, { peersAgree: 9, runs: false }, 0), null)
-    t.is(sources.leftMs(forked, { peersAgree: 9, runs: true }, 9 * MINUTE), null)
+    const check = new FirstInstallCheck()
+    for (const feed of [1, 2]) check.fromFeed(idOf(feed), forked.trust!.id)
+    t.is(check.leftMs(forked, { ...peers(9), isInstalled: false }, 0), null)
+    t.is(check.leftMs(forked, { ...peers(9), isInstalled: true }, 9 * MINUTE), null)
   }
 })
 
 test('who has installed once is no stranger, and who has no trust waits', (t) => {
-  t.is(new Sources().leftMs(bare, { peersAgree: 0, runs: true }, 0), 0)
+  t.is(new FirstInstallCheck().leftMs(bare, { ...peers(0), isInstalled: true }, 0), 0)
   const nothing = believeNothing(network.id)
-  t.is(new Sources().leftMs(nothing, { peersAgree: 9, runs: true }, 0), null)
+  t.is(new FirstInstallCheck().leftMs(nothing, { ...peers(9), isInstalled: true }, 0), null)
+})
+
+test('S93 a peer that reports a newer trust restarts the wait, unless a checkpoint is met', (t) => {
+  const check = new FirstInstallCheck()
+  const newer = { ...alone, peers: [...peers(4).peers, { trustVersion: 2 }] }
+  for (const feed of [1, 2]) check.fromFeed(idOf(feed), idOfFirst)
+  t.is(check.leftMs(bare, peers(4), 0), MINUTE)
+  t.is(check.leftMs(bare, newer, MINUTE), null)
+  t.is(check.leftMs(bare, peers(4), 2 * MINUTE), MINUTE)
+  t.is(check.leftMs(believing([network.first], { version: 1, id: network.id }), newer, 0), 0)
+})
+
+test('S93 agreement on a trust below the checkpoint does not count', (t) => {
+  const below = { ...bare, checkpoint: { version: 2, id: idOfStatement(second) } }
+  t.is(new FirstInstallCheck().leftMs(below, peers(9), 0), null)
 })

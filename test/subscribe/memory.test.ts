@@ -1,35 +1,34 @@
 import test from 'brittle'
 import { equal, fromText, toText } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
-import { MINUTE } from '../../lib/base/units.ts'
-import type { Believed } from '../../lib/trust/belief/believed.ts'
-import { believeNothing } from '../../lib/trust/belief/settle.ts'
 import { toName } from '../../lib/trust/names.ts'
-import { openIdentity } from '../../lib/subscribe/identity.ts'
+import { openIdentity } from '../../lib/replica/identity.ts'
 import { Memory } from '../../lib/subscribe/memory.ts'
-import { Settled } from '../../lib/subscribe/settled.ts'
 import { realDice } from '../../lib/host/dice.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
-import { nodeOf } from '../tools/authority.ts'
-import { foundNetwork, idOf } from '../tools/people.ts'
+import { idOf } from '../tools/people.ts'
 
 const silent = (): void => {}
+const raw = { format: 'raw' } as const
 const dice = realDice()
 const release = toName(idOf(1))
 
 test('a subscription keeps its place in the order over a restart', async (t) => {
   const disk = new MemoryDisk()
-  const first = await openIdentity({ disk, dice, nowMs: 0 }, 'home')
-  const second = await openIdentity({ disk: disk.fork(), dice, nowMs: 0 }, 'home')
+  const first = await openIdentity({ disk, dice, nowMs: 0 }, 'home', raw)
+  const second = await openIdentity({ disk: disk.fork(), dice, nowMs: 0 }, 'home', raw)
   t.ok(equal(first.pair.key, second.pair.key), 'the same key')
-  const other = await openIdentity({ disk: new MemoryDisk(), dice, nowMs: 0 }, 'home')
+  const other = await openIdentity({ disk: new MemoryDisk(), dice, nowMs: 0 }, 'home', raw)
   t.absent(equal(first.pair.key, other.pair.key), 'another home has another')
 })
 
 test('a key file of another length is refused, and not replaced', async (t) => {
   const disk = new MemoryDisk()
   await disk.writeDurable('home/node.key', fromText('short'))
-  await t.exception(openIdentity({ disk, dice, nowMs: 0 }, 'home'), /CONFIG_INVALID|has 5 bytes/)
+  await t.exception(
+    openIdentity({ disk, dice, nowMs: 0 }, 'home', raw),
+    /CONFIG_INVALID|has 5 bytes/
+  )
   t.is(toText((await disk.read('home/node.key'))!), 'short')
 })
 
@@ -100,35 +99,4 @@ test('after a full disk the next write is tried all the same', async (t) => {
   await memory.close()
   const again = await Memory.open(disk, silent, 'home')
   t.is(again.value.running, release)
-})
-
-async function believedOf(checkpoint: boolean): Promise<Believed> {
-  const network = foundNetwork()
-  const { authority } = await nodeOf(network, {
-    checkpoint: checkpoint ? { version: 1, id: network.id } : null
-  })
-  return authority.believed
-}
-
-test('S93 with a checkpoint that is met trust is settled at once', async (t) => {
-  const believed = await believedOf(true)
-  t.ok(new Settled().look({ believed, versions: [], steadyMs: 0 }))
-})
-
-test('S93 without a checkpoint four peers must agree for a minute', async (t) => {
-  const believed = await believedOf(false)
-  const settled = new Settled()
-  const look = (versions: readonly number[], steadyMs: number): boolean =>
-    settled.look({ believed, versions, steadyMs })
-  t.absent(look([1, 1, 1, 1], 0), 'not at once')
-  t.absent(look([1, 1, 1, 1], MINUTE - 1))
-  t.ok(look([1, 1, 1, 1], MINUTE))
-  t.absent(look([1, 1, 1], MINUTE + 1), 'three are too few')
-  t.absent(look([1, 1, 1, 1], MINUTE + 2), 'and it begins again')
-  t.absent(look([1, 1, 1, 1, 2], 3 * MINUTE), 'somebody knows a newer one')
-})
-
-test('S93 without any trust nothing is settled', (t) => {
-  const believed = believeNothing(idOf(9))
-  t.absent(new Settled().look({ believed, versions: [0, 0, 0, 0], steadyMs: MINUTE }))
 })

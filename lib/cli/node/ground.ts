@@ -1,13 +1,12 @@
 import { join } from 'node:path'
 import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
-import { MINUTE } from '../../base/units.ts'
 import { Life } from '../../base/life.ts'
 import { Authority } from '../../authority/authority.ts'
 import { Pool } from '../../crowd/pool.ts'
 import { Mirrors } from '../../feed/mirror/mirrors.ts'
 import { Store } from '../../feed/store.ts'
 import { parseHostPort } from '../../gossip/door/address.ts'
-import { Wire } from '../../gossip/wire.ts'
+import type { Wire } from '../../gossip/wire.ts'
 import { realClock } from '../../host/clock.ts'
 import { realDice } from '../../host/dice.ts'
 import { realDisk } from '../../host/disk.ts'
@@ -15,12 +14,11 @@ import { compileLess } from '../../host/engine.ts'
 import { workAside } from '../../host/work/aside.ts'
 import { windowBits } from '../../host/work/memory.ts'
 import type { Running } from '../../records/frames/hello.ts'
-import { newestCompleted } from '../../rollout/decide/completed.ts'
-import { admittedReleases } from '../../trust/belief/order.ts'
+import { openIdentity, openKeyPair, type Identity } from '../../replica/identity.ts'
+import { createNetwork } from '../../replica/network.ts'
 import type { Join } from '../../trust/join.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { passiveOf } from './passive.ts'
-import { identityOf, keptPair, type Identity } from './identity.ts'
 import { readTold } from './told.ts'
 
 /** Where a node stands before it takes part: what it is told, and who it is. */
@@ -51,7 +49,7 @@ export async function readGround(home: string, config: NodeConfig, log: Log): Pr
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const keys = join(home, 'daemon', 'keys')
   const given = { invite, slot: config.slot }
-  const identity = await identityOf({ disk, dice, nowMs }, keys, given)
+  const identity = await openIdentity({ disk, dice, nowMs }, keys, given)
   const authority = await Authority.open(disk, log, {
     folder: home,
     join: found,
@@ -86,38 +84,25 @@ export async function wireOf(
   ground: Ground,
   extra: { readonly running: () => Running | null }
 ): Promise<Wire> {
-  const { clock, dice, disk, log, home, authority, pool, identity, join: told } = ground
+  const { dice, disk, log, home, authority, pool, identity } = ground
   const { swarm, channel } = ground.config
   const keepsKey = swarm.port !== 0 || swarm.rendezvous
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await passiveOf(disk, log, join(home, 'daemon', 'peers'))
-  return new Wire(clock, dice, log, {
-    authority,
-    pool,
-    options: {
-      network: told.network,
-      keyPair: keepsKey ? await keptPair(disk, dice, path) : null,
-      port: swarm.port === 0 ? null : swarm.port,
-      host: swarm.host,
-      dataPort: swarm.dataPort,
-      peers: swarm.peers,
-      bootstrap: Array.isArray(swarm.bootstrap)
-        ? swarm.bootstrap.map(parseHostPort)
-        : swarm.bootstrap,
-      rendezvous: swarm.rendezvous,
-      passive,
-      membership: identity.membership,
-      nodePair: identity.membership === null ? null : identity.pair,
-      settleMs: () => {
-        const newest = admittedReleases(authority.believed, channel)[0]
-        return newest?.body.policy.gate.settleMs ?? MINUTE
-      },
-      running: extra.running,
-      servesBytes: swarm.seed !== 'off',
-      fleetSize: () => pool.census(clock.wallMs()).nodes,
-      newest: (name) =>
-        newestCompleted({ believed: authority.believed, pool, nowMs: clock.wallMs() }, name)
-    }
+  const state = { authority, pool, identity, channel }
+  return createNetwork(ground, state, {
+    keyPair: keepsKey ? await openKeyPair(disk, dice, path) : null,
+    port: swarm.port === 0 ? null : swarm.port,
+    host: swarm.host,
+    dataPort: swarm.dataPort,
+    peers: swarm.peers,
+    bootstrap: Array.isArray(swarm.bootstrap)
+      ? swarm.bootstrap.map(parseHostPort)
+      : swarm.bootstrap,
+    rendezvous: swarm.rendezvous,
+    passive,
+    running: extra.running,
+    servesBytes: swarm.seed !== 'off'
   })
 }
 

@@ -2,8 +2,11 @@ import { join } from 'node:path'
 import { isOtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
+import { SerialQueue } from '../../base/queue.ts'
 import type { Store } from '../../feed/store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
+import { EvidenceStore } from '../../replica/evidence-store.ts'
+import { Replication, trackAuthority } from '../../replica/replication.ts'
 import { toName } from '../../trust/names.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { aborted } from './daemon.ts'
@@ -29,15 +32,19 @@ export async function runSeeder(
   const { log, signal, onOpen } = given
   const ground = await readGround(home, config, log)
   const parts = new Parts(async (own) => {
+    const { clock, disk, authority, pool } = ground
+    own(trackAuthority(pool, authority))
+    const path = join(home, 'evidence')
+    const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
     const store = own(storeOf(ground))
     await store.ready()
     const wire = own(await wireOf(ground, { running: () => null }))
     const carrier = own(new Carrier(ground, store))
-    own({ close: store.onBlock(async (_, __, bytes) => await carrier.take(bytes)) })
-    own({ close: wire.onStream((stream, peer) => store.replicate(stream, peer)) })
+    const onChange = (): void => void evidence.write().catch(inBackground)
+    await own(new Replication({ clock, authority, pool, store, wire }, { onChange })).ready()
     await wire.ready()
     onOpen(wire.address())
-    await carrier.open()
+    carrier.open()
     own(ground.mirrors)
     await ground.mirrors.ready()
     ground.mirrors.follow(takerOf(ground, wire))
@@ -50,13 +57,13 @@ export async function runSeeder(
   }
 }
 
-/** Follows what is believed: feeds to read, trees to hold. */
+/** Downloads the newest releases of every channel. */
 class Carrier {
   readonly #ground: Ground
   readonly #store: Store
   readonly #stop = new AbortController()
   readonly #done = new Set<string>()
-  #work: Promise<void> = Promise.resolve()
+  readonly #downloads = new SerialQueue()
   #unlisten: () => void = () => undefined
 
   constructor(ground: Ground, store: Store) {
@@ -64,31 +71,20 @@ class Carrier {
     this.#store = store
   }
 
-  async open(): Promise<void> {
-    this.#unlisten = this.#ground.authority.onChange(() => this.#believes())
-    await this.#follow()
-  }
-
-  async take(bytes: Uint8Array): Promise<boolean> {
-    const verdict = await this.#ground.authority.intake(bytes, 'feed')
-    return verdict.tag !== 'refused'
+  open(): void {
+    this.#unlisten = this.#ground.authority.onChange(() => this.#follow())
+    this.#follow()
   }
 
   async close(): Promise<void> {
     this.#unlisten()
     this.#stop.abort()
-    await this.#work
+    await this.#downloads.idle()
   }
 
-  #believes(): void {
-    this.#follow().catch(inBackground)
-  }
-
-  async #follow(): Promise<void> {
-    const { authority, pool } = this.#ground
-    const { believed } = authority
-    pool.setContext({ believed })
-    await this.#store.openFeeds(believed.trust?.body.feeds ?? [])
+  #follow(): void {
+    if (this.#stop.signal.aborted) return
+    const { believed } = this.#ground.authority
     const perChannel = new Map<string, number>()
     for (const { body } of believed.releases) {
       const count = (perChannel.get(body.channel) ?? 0) + 1
@@ -101,7 +97,8 @@ class Carrier {
     const name = toName(artifact.tree.key)
     if (this.#done.has(name)) return
     this.#done.add(name)
-    this.#work = this.#work.then(async () => await this.#fetch(artifact, name))
+    // Expected failures are retried by `#fetch`; any other ends the process.
+    void this.#downloads.run(() => this.#fetch(artifact, name))
   }
 
   /** The tree is laid out once, so that the whole core can be made from it, and then let go. */
@@ -125,7 +122,7 @@ class Carrier {
       if (!isOtaError(error)) throw error
       log('carry-failed', { core: name, code: error.code, message: error.message })
       this.#done.delete(name)
-      clock.after(10_000, () => this.#believes())
+      clock.after(10_000, () => this.#follow())
     } finally {
       await disk.remove(into)
     }

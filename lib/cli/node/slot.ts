@@ -1,9 +1,9 @@
 import type { Pool } from '../../crowd/pool.ts'
 import { decodeMembership } from '../../records/authority/membership.ts'
+import type { Identity } from '../../replica/identity.ts'
 import type { Believed } from '../../trust/belief/believed.ts'
 import { verifyMembership } from '../../trust/membership.ts'
 import { toName } from '../../trust/names.ts'
-import type { Identity } from './identity.ts'
 
 /** The slot this node sits in, by its own certificate. */
 export interface SlotView {

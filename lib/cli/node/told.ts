@@ -6,7 +6,7 @@ import type { InviteFile } from '../../records/people.ts'
 import { checkInvite } from '../../trust/invites.ts'
 import { parseJoin, type Join } from '../../trust/join.ts'
 import type { NodeConfig } from './config/schema.ts'
-import { joinOfInvite, readInvite } from './identity.ts'
+import { joinOfInvite, readInvite } from './invite.ts'
 import { networkOf } from './offline/belief.ts'
 
 type Asked = Pick<NodeConfig, 'network' | 'invite' | 'slot'>

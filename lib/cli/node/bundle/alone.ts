@@ -1,6 +1,7 @@
 import { join } from 'node:path'
-import { KeptFile } from '../../../node/kept.ts'
 import { takeLock } from '../../../host/files/lock.ts'
+import { EvidenceStore } from '../../../replica/evidence-store.ts'
+import { trackAuthority } from '../../../replica/replication.ts'
 import type { NodeConfig } from '../config/schema.ts'
 import { Parts, readGround, storeOf } from '../ground.ts'
 import type { Shelf } from './ports.ts'
@@ -22,16 +23,14 @@ export async function onShelf<T>(
     own(await takeLock(join(home, 'lock')))
     const ground = await readGround(home, config, noLog)
     const { authority, clock, disk, pool } = ground
-    const hadDigest = (digest: Uint8Array): boolean => authority.hadDigest(digest)
-    pool.setContext({ believed: authority.believed, hadDigest })
-    const kept = await KeptFile.open(disk, noLog, {
+    own(trackAuthority(pool, authority))
+    const kept = await EvidenceStore.open(disk, noLog, {
       path: join(home, 'evidence'),
       pool,
       nowMs: clock.wallMs()
     })
     const store = own(storeOf(ground))
     await store.ready()
-    own({ close: authority.onChange((believed) => pool.setContext({ believed })) })
     const shelf = shelfOf(ground, store, (wire) => pool.offer(wire, clock.wallMs()))
     results.push(await deed(shelf, config))
     await kept.write()

@@ -10,7 +10,7 @@ import type { Context, Outcome } from '../../frame/program.ts'
 import type { NodeConfig } from './schema.ts'
 import { configFileOf, homeOf } from '../home.ts'
 import { realDisk } from '../../../host/disk.ts'
-import { joinOfInvite, readInvite } from '../identity.ts'
+import { joinOfInvite, readInvite } from '../invite.ts'
 import { networkOf } from '../offline/belief.ts'
 import { readConfig } from './read.ts'
 

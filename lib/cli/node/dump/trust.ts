@@ -3,7 +3,7 @@ import { OtaError, isOtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import { callDaemon } from '../../../control/client.ts'
-import { KeptFile } from '../../../node/kept.ts'
+import { EvidenceStore } from '../../../replica/evidence-store.ts'
 import type { Value } from '../../frame/output.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { controlSocket, homeOf } from '../home.ts'
@@ -53,7 +53,7 @@ async function ofFiles(context: Context, disk: Disk): Promise<TrustDump> {
   const nowMs = Date.now()
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
   const kept = { path: `${home}/evidence`, pool, nowMs }
-  await KeptFile.open(readOnly(disk), noLog, kept)
+  await EvidenceStore.open(readOnly(disk), noLog, kept)
   pool.setContext({ believed, hadDigest })
   const height = (channel: string) => authority.height(channel)
   return dumpOf({ source: 'files', believed, height, pool, feeds: null, nowMs })

@@ -2,9 +2,10 @@ import { OtaError } from '../../../base/errors.ts'
 import { slipText } from '../../../base/typed.ts'
 import { parseHostPort, type HostPort } from '../../../gossip/door/address.ts'
 import type { Desk } from '../../../publish/desk.ts'
+import { openIdentity, type Identity } from '../../../replica/identity.ts'
 import type { Context } from '../../frame/program.ts'
 import { readToml } from '../../frame/toml.ts'
-import { identityOf, readInvite, type Identity } from '../../node/identity.ts'
+import { readInvite } from '../../node/invite.ts'
 import { absolute } from '../desk.ts'
 
 /** How this command reaches its network. */
@@ -40,7 +41,7 @@ async function slotOf({ flags }: Context, desk: Desk): Promise<Identity | null> 
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
   const invite = path === null ? null : await readInvite(disk, absolute(path))
   const ports = { disk, dice, nowMs: clock.wallMs() }
-  return await identityOf(ports, folder, { invite, slot: null })
+  return await openIdentity(ports, folder, { invite, slot: null })
 }
 
 interface Swarm {

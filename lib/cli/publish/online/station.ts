@@ -1,4 +1,4 @@
-import { alloc, equal, type Bytes } from '../../../base/bytes.ts'
+import { equal, type Bytes } from '../../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 import { Life, inBackground } from '../../../base/life.ts'
@@ -6,21 +6,18 @@ import type { Authority } from '../../../authority/authority.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import type { Offer } from '../../../crowd/ports.ts'
 import { Store } from '../../../feed/store.ts'
-import { Wire } from '../../../gossip/wire.ts'
-import { KeptFile } from '../../../node/kept.ts'
+import type { Wire } from '../../../gossip/wire.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import { feedPairs } from '../../../publish/papers/keyfile.ts'
-import { readLineFile, toLine } from '../../../publish/papers/line.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
-import { keyPairFromSeed, type KeyPair } from '../../../trust/keys.ts'
+import { EvidenceStore } from '../../../replica/evidence-store.ts'
+import { openKeyPair } from '../../../replica/identity.ts'
+import { createNetwork } from '../../../replica/network.ts'
+import { Replication, trackAuthority } from '../../../replica/replication.ts'
 import { wipe } from '../../../trust/secretbox.ts'
 import { authorityDigest } from '../../../trust/views/digest.ts'
 import { writeCensus } from './census.ts'
 import type { Network } from './network.ts'
-
-/** First byte of a statement in a feed block, and of evidence in its wire form. */
-const STATEMENT_BYTE = 0x75
-const EVIDENCE_BYTE = 0x01
 
 const STOP_SEED = 'most often that is "ota-publish seed": stop it, and start it again afterwards'
 
@@ -48,7 +45,7 @@ export class Station extends Life {
   readonly store: Store
   readonly pool: Pool
   #wire: Wire | null = null
-  #kept: KeptFile | null = null
+  #kept: EvidenceStore | null = null
 
   constructor(desk: Desk, authority: Authority, options: StationOptions) {
     super()
@@ -73,13 +70,19 @@ export class Station extends Life {
   }
 
   protected override async start(): Promise<void> {
-    this.#tellPool()
-    // before anything is heard: receipt times stay, and numbers never fall
-    this.#kept = await openKept(this.#desk, this.pool, this.#log)
-    this.own({ close: async () => await this.#kept?.write() })
+    const { pool } = this
+    const authority = this.#authority
+    this.own(trackAuthority(pool, authority))
+    const evidence = (this.#kept = this.own(await openKept(this.#desk, pool, this.#log)))
     if (this.#hasFeeds) await this.#startStore()
-    this.own({ close: this.#authority.onChange(() => this.#believesAnew()) })
-    if (this.#network !== null) await this.#startWire(this.#network)
+    if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
+    const store = this.#hasFeeds ? this.store : null
+    const parts = { clock: this.#desk.clock, authority, pool, store, wire: this.#wire }
+    const onChange = (): void => void evidence.write().catch(inBackground)
+    await this.own(new Replication(parts, { onChange })).ready()
+    if (this.#wire === null) return
+    await this.#wire.ready()
+    this.own({ close: async () => await this.keepCensus() })
   }
 
   async #startStore(): Promise<void> {
@@ -89,35 +92,24 @@ export class Station extends Life {
       const text = 'another ota-publish command has the core store of this home open'
       throw new OtaError('LOCKED', text, { cause, hint: STOP_SEED })
     })
-    this.own({ close: this.store.onBlock(async (_, __, bytes) => await this.#takeBlock(bytes)) })
-    await this.#openFeeds()
   }
 
-  async #startWire(network: Network): Promise<void> {
-    const { clock, dice } = this.#desk
+  async #createWire(network: Network): Promise<Wire> {
+    const { clock, dice, disk, places } = this.#desk
     const { identity, ...reach } = network
     if (identity === null && this.#authority.believed.trust?.body.access === 'members') {
       throw new OtaError('USAGE', 'nodes of this network talk to members only', {
         hint: 'take a slot, once: --invite FILE, which "ota-publish invite" writes'
       })
     }
-    const wire = new Wire(clock, dice, this.#log, {
-      authority: this.#authority,
-      pool: this.pool,
-      options: {
-        ...reach,
-        network: this.#authority.believed.network,
-        keyPair: network.port === null ? null : await this.#swarmPair(),
-        rendezvous: false,
-        membership: identity?.membership ?? null,
-        nodePair: identity?.pair ?? null
-      }
-    })
-    this.#wire = this.own(wire)
-    if (this.#hasFeeds) wire.onStream((stream, peer) => this.store.replicate(stream, peer))
-    this.own({ close: wire.onChange((change) => this.#heard(change === 'evidence')) })
-    await wire.ready()
-    this.own({ close: async () => await this.keepCensus() })
+    // A fixed port is part of an address that peers are configured with, so the key must persist.
+    const keyPair =
+      network.port === null ? null : await openKeyPair(disk, dice, `${places.home}/swarm`)
+    return createNetwork(
+      { clock, dice, log: this.#log },
+      { authority: this.#authority, pool: this.pool, identity, channel: null },
+      { ...reach, keyPair, rendezvous: false }
+    )
   }
 
   /**
@@ -171,57 +163,13 @@ export class Station extends Life {
     const nodes = this.census()
     if (nodes > 0) await writeCensus(this.#desk, nodes)
   }
-
-  async #takeBlock(bytes: Bytes): Promise<boolean> {
-    if (bytes[0] === EVIDENCE_BYTE) return this.#takeEvidence(bytes)
-    if (bytes[0] !== STATEMENT_BYTE) return false
-    const verdict = await this.#authority.intake(bytes, 'feed')
-    return verdict.tag !== 'refused'
-  }
-
-  /** An attestation in a feed; one that was known is of use too, or feeds would look like junk. */
-  #takeEvidence(bytes: Bytes): boolean {
-    const { answer } = this.pool.offer(bytes, this.#desk.clock.wallMs())
-    if (answer === 'accepted') this.#kept?.write().catch(inBackground)
-    return answer === 'accepted' || answer === 'duplicate'
-  }
-
-  #heard(isEvidence: boolean): void {
-    if (isEvidence && this.closing === null) this.#kept?.write().catch(inBackground)
-  }
-
-  #tellPool(): void {
-    const authority = this.#authority
-    const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
-    this.pool.setContext({ believed: authority.believed, hadDigest })
-  }
-
-  #believesAnew(): void {
-    this.#tellPool()
-    if (this.#hasFeeds) this.#openFeeds().catch(inBackground)
-  }
-
-  async #openFeeds(): Promise<void> {
-    if (this.closing !== null) return
-    await this.store.openFeeds(this.#authority.believed.trust?.body.feeds ?? [])
-  }
-
-  /** A fixed port is an address people write down, so its key stays. */
-  async #swarmPair(): Promise<KeyPair> {
-    const { disk, dice, places } = this.#desk
-    const path = `${places.home}/swarm`
-    if ((await disk.stat(path)) === null) {
-      await disk.create(path, toLine(dice.fill(alloc(32))), 0o600)
-    }
-    return keyPairFromSeed(await readLineFile(disk, path))
-  }
 }
 
 /** What single keys said, from the file of this home into the pool. */
-export async function openKept(desk: Desk, pool: Pool, log: Log): Promise<KeptFile> {
+export async function openKept(desk: Desk, pool: Pool, log: Log): Promise<EvidenceStore> {
   const { disk, clock, places } = desk
   const path = `${places.home}/evidence`
-  return await KeptFile.open(disk, log, { path, pool, nowMs: clock.wallMs() })
+  return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
 }
 
 /** Waits until `done` holds, looking twice a second; throws `late` when `withinMs` is over. */

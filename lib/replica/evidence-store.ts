@@ -1,6 +1,7 @@
 import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import type { Disk, Log } from '../base/ports.ts'
+import { SerialQueue } from '../base/queue.ts'
 import type { Kept } from '../crowd/acts/types.ts'
 import type { Pool } from '../crowd/pool.ts'
 import { hash } from '../trust/hash.ts'
@@ -10,27 +11,27 @@ const hashBytes = 32
 /** Length of a statement, and when it was heard. */
 const headBytes = 2 + 8
 
-export interface KeptFileOptions {
+export interface EvidenceStoreOptions {
   readonly path: string
   readonly pool: Pick<Pool, 'kept' | 'restore'>
   readonly nowMs: number
 }
 
 /**
- * What the evidence must not forget over a restart, in one file: brakes with the moment each was
- * heard, attestations, and the newest beacons, whose numbers never fall (S38, S104). Replaced whole
- * and durably whenever it changes.
+ * Stores the evidence that must survive a restart: brakes with their receipt times, attestations,
+ * and the newest beacons, whose numbers must never decrease (S38, S104). The file is replaced
+ * atomically on every change.
  */
-export class KeptFile {
+export class EvidenceStore {
   readonly #disk: Disk
   readonly #log: Log
   readonly #path: string
-  readonly #pool: KeptFileOptions['pool']
+  readonly #pool: EvidenceStoreOptions['pool']
   #written: readonly Kept[]
-  #writing: Promise<void> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #isFailing = false
 
-  private constructor(disk: Disk, log: Log, { path, pool }: KeptFileOptions) {
+  private constructor(disk: Disk, log: Log, { path, pool }: EvidenceStoreOptions) {
     this.#disk = disk
     this.#log = log
     this.#path = path
@@ -39,10 +40,10 @@ export class KeptFile {
   }
 
   /**
-   * Reads the file back into the pool, before anything is offered to it. A file that is not whole
-   * is said once, set aside as `….damaged`, and the node goes on without: gossip repairs it.
+   * Restores the file into the pool; call it before the pool receives anything. A damaged file is
+   * logged and renamed to `….damaged`, and gossip replaces its content.
    */
-  static async open(disk: Disk, log: Log, options: KeptFileOptions): Promise<KeptFile> {
+  static async open(disk: Disk, log: Log, options: EvidenceStoreOptions): Promise<EvidenceStore> {
     const { path, pool, nowMs } = options
     try {
       const bytes = await disk.read(path)
@@ -53,18 +54,21 @@ export class KeptFile {
         await disk.rename(path, `${path}.damaged`)
       }
     } catch (error) {
-      // It may be read at the next start; meanwhile others tell again what they hold.
+      // It may be read at the next start; until then peers supply the evidence.
       if (!isOtaError(error)) throw error
       log('evidence-unread', { path, code: error.code })
     }
-    return new KeptFile(disk, log, options)
+    return new EvidenceStore(disk, log, options)
   }
 
-  /** Writes what has changed; a disk that refuses is said once, and asked again the next time. */
-  async write(): Promise<void> {
-    const writing = this.#writing.then(async () => await this.#write())
-    this.#writing = writing
-    await writing
+  /** Saves any change. Returns false if the disk refused: that is logged once and retried later. */
+  async write(): Promise<boolean> {
+    await this.#queue.run(() => this.#write())
+    return !this.#isFailing
+  }
+
+  async close(): Promise<void> {
+    await this.write()
   }
 
   async #write(): Promise<void> {
@@ -95,7 +99,7 @@ function writeKept(kept: readonly Kept[]): Bytes {
   return concat([body, hash([body])])
 }
 
-/** Null for bytes that this page did not write, or not whole. */
+/** Null if the file is damaged or in another format. */
 function readKept(bytes: Bytes): readonly Kept[] | null {
   const end = bytes.byteLength - hashBytes
   if (end < magic.byteLength || !equal(bytes.subarray(0, magic.byteLength), magic)) return null

@@ -1,0 +1,2 @@
+/** A callback or logger that does nothing. */
+export function noop(): void {}

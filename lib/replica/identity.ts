@@ -1,0 +1,117 @@
+import { alloc, fromText, toText, type Bytes } from '../base/bytes.ts'
+import type { Code } from '../base/codes.ts'
+import { isOtaError, OtaError } from '../base/errors.ts'
+import type { Dice, Disk } from '../base/ports.ts'
+import { decodeMembership } from '../records/authority/membership.ts'
+import { decodeInviteFile, type InviteFile } from '../records/people.ts'
+import { claimSlot } from '../trust/invites.ts'
+import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
+import { fromLongName, toName } from '../trust/names.ts'
+import { wipe } from '../trust/secretbox.ts'
+
+const seedBytes = 32
+
+/** A replica's reporting key, which also determines its position in every rollout. */
+export interface Identity {
+  readonly pair: KeyPair
+  /** Invite and certificate in wire form; null without a slot. */
+  readonly membership: Bytes | null
+}
+
+interface Format {
+  readonly keyFile: string
+  readonly damagedMembership: Code
+  decode(stored: Bytes, path: string): Bytes
+  write(disk: Disk, path: string, bytes: Bytes): Promise<void>
+}
+
+/** The programs store one line of z-base-32 per file; the library stores raw bytes. */
+const formats: Readonly<Record<'text' | 'raw', Format>> = {
+  text: {
+    keyFile: 'node',
+    damagedMembership: 'CONFIG_INVALID',
+    decode: (stored, path) => decodeLine(toText(stored), path),
+    write: (disk, path, bytes) => disk.create(path, fromText(`${toName(bytes)}\n`), 0o600)
+  },
+  raw: {
+    keyFile: 'node.key',
+    damagedMembership: 'NOT_CANONICAL',
+    decode: (stored) => stored,
+    write: (disk, path, bytes) => disk.writeDurable(path, bytes)
+  }
+}
+
+interface IdentityOptions {
+  /** Default: `text`. */
+  readonly format?: keyof typeof formats
+  /** Decoded, or the text of an invite file. Ignored once a slot has been claimed. */
+  readonly invite?: InviteFile | string | null | undefined
+  /** Default: a random slot of the invite. */
+  readonly slot?: number | null | undefined
+}
+
+/**
+ * Loads the key and membership in `folder`, creating them on first use. A damaged file is reported
+ * and never replaced. Throws as `claimSlot` only when it claims a slot, because a certificate
+ * outlives its invite.
+ */
+export async function openIdentity(
+  ports: { readonly disk: Disk; readonly dice: Dice; readonly nowMs: number },
+  folder: string,
+  options: IdentityOptions = {}
+): Promise<Identity> {
+  const { disk, dice, nowMs } = ports
+  const { invite = null, slot = null } = options
+  const format = formats[options.format ?? 'text']
+  await disk.makeFolder(folder, 0o700)
+  const pair = await openKeyPair(disk, dice, `${folder}/${format.keyFile}`, format)
+  const path = `${folder}/membership`
+  const stored = await readMembership(disk, path, format)
+  if (stored !== null || invite === null) return { pair, membership: stored }
+  const file =
+    typeof invite === 'string' ? decodeInviteFile(decodeLine(invite, 'the invite')) : invite
+  const membership = claimSlot(file, dice, { pair, slot, nowMs })
+  await format.write(disk, path, membership)
+  return { pair, membership }
+}
+
+/** Loads the key pair whose seed is at `path`, creating it on first use. */
+export async function openKeyPair(
+  disk: Disk,
+  dice: Dice,
+  path: string,
+  format: Format = formats.text
+): Promise<KeyPair> {
+  const stored = await disk.read(path)
+  const seed = stored === null ? dice.fill(alloc(seedBytes)) : format.decode(stored, path)
+  if (seed.byteLength !== seedBytes) {
+    const text = `${path} has ${seed.byteLength} bytes, a node key has ${seedBytes}`
+    throw new OtaError('CONFIG_INVALID', text, { hint: 'remove the file to get a new key' })
+  }
+  if (stored === null) await format.write(disk, path, seed)
+  const pair = keyPairFromSeed(seed)
+  wipe(seed)
+  return pair
+}
+
+async function readMembership(disk: Disk, path: string, format: Format): Promise<Bytes | null> {
+  const stored = await disk.read(path)
+  if (stored === null) return null
+  try {
+    return decodeMembership(format.decode(stored, path)).wire
+  } catch (cause) {
+    if (!isOtaError(cause)) throw cause
+    throw new OtaError(format.damagedMembership, `${path} cannot be read: ${cause.message}`, {
+      hint: 'remove it to claim a slot of the invite again',
+      cause
+    })
+  }
+}
+
+function decodeLine(text: string, source: string): Bytes {
+  const bytes = fromLongName(text)
+  if (bytes !== null) return bytes
+  throw new OtaError('NOT_CANONICAL', `${source} is not a line of z-base-32`, {
+    hint: 'it is truncated, modified or another kind of file'
+  })
+}

@@ -1,0 +1,45 @@
+import type { Authority } from '../authority/authority.ts'
+import type { Clock, Dice, Log } from '../base/ports.ts'
+import { MINUTE } from '../base/units.ts'
+import type { Pool } from '../crowd/pool.ts'
+import type { WireOptions } from '../gossip/options.ts'
+import { Wire } from '../gossip/wire.ts'
+import { newestCompleted } from '../rollout/decide/completed.ts'
+import { admittedReleases } from '../trust/belief/order.ts'
+import type { Identity } from './identity.ts'
+
+interface ReplicaState {
+  readonly authority: Authority
+  readonly pool: Pool
+  readonly identity: Identity | null
+  /** The channel whose newest release sets the gossip intervals; null uses the defaults. */
+  readonly channel: string | null
+}
+
+type Derived = 'network' | 'membership' | 'nodePair' | 'settleMs' | 'fleetSize' | 'newest'
+
+/** Creates the gossip endpoint of a daemon, seeder, publisher or subscription, not yet open. */
+export function createNetwork(
+  { clock, dice, log }: { readonly clock: Clock; readonly dice: Dice; readonly log: Log },
+  { authority, pool, identity, channel }: ReplicaState,
+  options: Omit<WireOptions, Derived>
+): Wire {
+  const member = identity?.membership === null ? null : identity
+  return new Wire(clock, dice, log, {
+    authority,
+    pool,
+    options: {
+      ...options,
+      network: authority.believed.network,
+      membership: member?.membership ?? null,
+      nodePair: member?.pair ?? null,
+      settleMs: () => {
+        const [newest] = channel === null ? [] : admittedReleases(authority.believed, channel)
+        return newest?.body.policy.gate.settleMs ?? MINUTE
+      },
+      fleetSize: () => pool.census(clock.wallMs()).nodes,
+      newest: (name) =>
+        newestCompleted({ believed: authority.believed, pool, nowMs: clock.wallMs() }, name)
+    }
+  })
+}

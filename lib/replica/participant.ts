@@ -1,0 +1,87 @@
+import type { Authority } from '../authority/authority.ts'
+import { draftKey, type Said } from '../authority/said.ts'
+import type { Bytes } from '../base/bytes.ts'
+import { noop } from '../base/noop.ts'
+import { SerialQueue } from '../base/queue.ts'
+import type { Pool } from '../crowd/pool.ts'
+import type { Wire } from '../gossip/wire.ts'
+import type { EvidenceDraft } from '../records/evidence/evidence.ts'
+import { draftVote, type Ballot } from '../rollout/assent/ballot.ts'
+import { decide } from '../rollout/decide/decide.ts'
+import type { Decision } from '../rollout/decide/decision.ts'
+import type { DecideInput } from '../rollout/decide/input.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
+
+interface ParticipantParts {
+  readonly authority: Pick<Authority, 'believed'>
+  readonly pool: Pool
+  readonly said: Said
+  readonly wire: Pick<Wire, 'publish'>
+  readonly nodeKey: Bytes
+  /** Called synchronously by every step. Must reject unless `memory` is on disk. */
+  readonly persist: (memory: RolloutMemory, nowMs: number) => Promise<void>
+}
+
+interface Step {
+  readonly decision: Decision
+  /** Resolves to the number of records published; rejects if a write failed. */
+  readonly published: Promise<number>
+}
+
+/**
+ * The rollout step of the daemon and the library: decide, persist, sign, publish. Evidence is signed
+ * only once the decision behind it is on disk; otherwise a restarted node could contradict it.
+ */
+export class Participant {
+  readonly #parts: ParticipantParts
+  readonly #queue = new SerialQueue()
+  /** Drafts stay here after a failed write, until a later step succeeds. */
+  readonly #unsigned = new Map<string, EvidenceDraft>()
+
+  constructor(parts: ParticipantParts) {
+    this.#parts = parts
+  }
+
+  /** Publishes the evidence signed before a restart, which peers may have lost. */
+  republish(): void {
+    const { said, wire } = this.#parts
+    for (const evidence of said.all()) wire.publish(evidence.wire)
+  }
+
+  step(input: DecideInput): Step {
+    const decision = decide(input)
+    const persisted = this.#parts.persist(decision.memory, input.nowMs)
+    // The write may fail before the queued task awaits it.
+    persisted.catch(noop)
+    const published = this.#queue.run(async () => {
+      for (const draft of decision.say) this.#unsigned.set(draftKey(draft), draft)
+      await persisted
+      const drafts = [...this.#unsigned.values()]
+      await this.#publish(drafts, input.nowMs)
+      this.#unsigned.clear()
+      return drafts.length
+    })
+    return { decision, published }
+  }
+
+  /** Signs and publishes a vote; false if it repeats the current one. Throws as `draftVote`. */
+  async vote(ballot: Ballot, nowMs: number): Promise<boolean> {
+    const { authority, pool, said, nodeKey } = this.#parts
+    return await this.#queue.run(async () => {
+      const { believed } = authority
+      const draft = draftVote({ believed, pool, nodeKey, said: said.all(), nowMs }, ballot)
+      if (draft !== null) await this.#publish([draft], nowMs)
+      return draft !== null
+    })
+  }
+
+  async close(): Promise<void> {
+    await this.#queue.idle()
+  }
+
+  async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {
+    const { said, wire } = this.#parts
+    const signed = await said.say(drafts, Math.floor(nowMs / 1_000))
+    for (const evidence of signed) wire.publish(evidence.wire)
+  }
+}

@@ -1,0 +1,82 @@
+import test from 'brittle'
+import { Said } from '../../lib/authority/said.ts'
+import { OtaError } from '../../lib/base/errors.ts'
+import { HOUR, SECOND } from '../../lib/base/units.ts'
+import { Pool } from '../../lib/crowd/pool.ts'
+import { Participant } from '../../lib/replica/participant.ts'
+import type { Choice } from '../../lib/rollout/assent/ballot.ts'
+import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { Box } from '../node/box.ts'
+import { codeOf } from '../subscribe/follower.ts'
+import { believing } from '../tools/acts.ts'
+import { MemoryDisk } from '../tools/memory-disk.ts'
+import {
+  foundNetwork,
+  idOfStatement,
+  makeRelease,
+  person,
+  signRelease,
+  testNowMs
+} from '../tools/people.ts'
+
+const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
+const { policy } = readPolicyFile(
+  { plan: 'short', votes: { need: 50, within: '1d' } },
+  { nodes: 100 }
+)
+const statement = signRelease(network.id, makeRelease(network.id, { policy }))
+const release = idOfStatement(statement)
+const signer = { network: network.id, pair: person(30) }
+const nowMs = testNowMs + SECOND
+
+async function openVoter(disk: MemoryDisk): Promise<(choice: Choice) => Promise<boolean>> {
+  const believed = believing(network, statement)
+  const seat = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true } as const
+  const pool = new Pool(believed, { seatOf: () => seat })
+  const participant = new Participant({
+    authority: { believed },
+    pool,
+    said: await Said.open(disk, 'said', signer),
+    wire: { publish: (bytes) => pool.offer(bytes, nowMs) },
+    nodeKey: signer.pair.key,
+    persist: () => Promise.resolve()
+  })
+  return (choice) => participant.vote({ release, choice, reason: '' }, nowMs)
+}
+
+async function storedNumbers(disk: MemoryDisk): Promise<number[]> {
+  const said = await Said.open(disk.fork(), 'said', signer)
+  return said.all().map(({ seq }) => seq)
+}
+
+test('concurrent votes are numbered in order', async (t) => {
+  const disk = new MemoryDisk()
+  const vote = await openVoter(disk)
+  t.alike(await Promise.all([vote('yes'), vote('no'), vote('no')]), [true, true, false])
+  t.alike(await storedNumbers(disk), [1, 2])
+})
+
+test('evidence signed after a partial write survives a restart', async (t) => {
+  const disk = new MemoryDisk()
+  const vote = await openVoter(disk)
+  await vote('yes')
+  const append = disk.append.bind(disk)
+  disk.append = async (path, bytes) => {
+    disk.append = append
+    await append(path, bytes.subarray(0, 5))
+    throw new OtaError('NO_SPACE', 'the disk is full')
+  }
+  t.is(await codeOf(vote('no')), 'NO_SPACE')
+  await vote('no')
+  t.alike(await storedNumbers(disk), [1, 2])
+})
+
+test('a refused vote does not stop the daemon', async (t) => {
+  const box = await Box.open(network)
+  t.teardown(() => box.close())
+  await box.take(network.first, statement)
+  t.is(await codeOf(box.node.vote(toName(release), 'yes', '')), 'NOT_ELIGIBLE')
+  t.alike(box.failures, [])
+  t.ok(await box.node.hold())
+})
