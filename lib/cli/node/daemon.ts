@@ -1,5 +1,5 @@
 import type { Log } from '../../base/ports.ts'
-import { findUser } from '../../host/rights/user.ts'
+import { launchedUser } from './config/launched-user.ts'
 import type { NodeConfig } from './config/schema.ts'
 import { localApp } from './config/local.ts'
 import { Parts, readGround } from './ground.ts'
@@ -28,7 +28,7 @@ export async function runDaemon(
   const end = (error: unknown): void => broken.abort(error)
   const local = localApp(config, rest, given.origins)
   const self = new OwnNetwork(home, config, log)
-  const user = config.app.user === null ? null : await findUser(config.app.user)
+  const user = await launchedUser(home, config.app.user)
   const parts = new Parts(async (own) => {
     await openParts(ground, {
       own,
