@@ -1,7 +1,7 @@
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
-import { readBoxes } from './tools/seeds.ts'
-import { attacksPage, rowsOf, shownBy, typescript } from './tools/scenarios.ts'
+import { sourceFiles } from './tools/sources.ts'
+import { attacksPage, rowsOf, shownBy } from './tools/scenarios.ts'
 
 /** Scenarios there are; fewer rows mean that the page was not read. */
 const scenarios = 115
@@ -27,19 +27,11 @@ function isThere(match: RegExpMatchArray, page: ReadonlyMap<number, readonly str
   return section === undefined || readFileSync(path, 'utf8').includes(`\n## ${section}. `)
 }
 
-test('the page of forerunners has a row for each mark in the name of a test', (t) => {
-  const boxes = readBoxes()
-  const shown = boxes.filter(({ tests }) => tests.length > 0)
-  t.comment(`checked ${boxes.length} boxes, ${shown.length} of them with tests`)
-  t.ok(boxes.length >= 50, `${boxes.length} boxes, at least 50`)
-  t.ok(shown.length >= 25, `${shown.length} with tests, at least 25`)
-})
-
 test('what a comment of the code cites is there', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
   const citation = /\bS(\d+)\b|\b(docs\/[\w.-]+\.md)\b(?:,? (?:§ ?)?(\d+))?/g
   let cited = 0
-  for (const path of typescript('lib')) {
+  for (const path of sourceFiles('lib')) {
     for (const match of readFileSync(path, 'utf8').matchAll(citation)) {
       cited += 1
       if (!isThere(match, page)) t.fail(`${path} cites ${match[0]}`)

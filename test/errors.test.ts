@@ -1,7 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { EXIT } from '../lib/base/codes.ts'
-import { strip } from './tools/scan.ts'
+import { readCode, stripComments } from './tools/sources.ts'
 
 const codes: readonly string[] = Object.keys(EXIT)
 /** Below this the guard read the wrong list. */
@@ -18,7 +18,7 @@ function codesIn(top: string, except: string): ReadonlySet<string> {
   for (const name of readdirSync(top, { recursive: true, encoding: 'utf8' })) {
     const path = `${top}/${name}`
     if (!path.endsWith('.ts') || path === except) continue
-    const code = strip(readFileSync(path, 'utf8'), 'comments')
+    const code = readCode(path)
     for (const match of code.matchAll(literal)) found.add(match[1] ?? '')
   }
   return found
@@ -57,7 +57,7 @@ test('the page of troubles explains exactly these codes, with their exit numbers
 })
 
 test('the guard sees a code in code, and not one in a comment', (t) => {
-  const code = strip("throw new OtaError('HELD', 'x') // 'STALE'", 'comments')
+  const code = stripComments("throw new OtaError('HELD', 'x') // 'STALE'")
   t.ok(code.includes("'HELD'"))
   t.absent(code.includes('STALE'))
   t.alike(codeRows('| `HELD` | 17 | held |\n| `HELD` | x | held |\n'), [['HELD', 17]])

@@ -2,7 +2,7 @@ import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { VERSION } from '../lib/cli/version.ts'
 import * as surface from '../lib/index.ts'
-import { strip } from './tools/scan.ts'
+import { readCode } from './tools/sources.ts'
 import { compile, install } from './types/consumer.ts'
 
 /** Names that a program may import; more than this is no longer a small surface. */
@@ -19,7 +19,7 @@ function listed(): PublicNames {
 
 /** The names in the export clauses of lib/index.ts, types apart. */
 function exported(): PublicNames {
-  const code = strip(readFileSync('lib/index.ts', 'utf8'), 'comments')
+  const code = readCode('lib/index.ts')
   const values: string[] = []
   const types: string[] = []
   for (const clause of code.matchAll(/\bexport\s+(type\s+)?\{([^}]*)\}/g)) {
@@ -39,7 +39,7 @@ test('the public names are those of the list, and the list is short', (t) => {
   const list = listed()
   t.alike(exported(), list)
   t.alike(Object.keys(surface).toSorted(), list.values, 'what a program finds when it runs')
-  t.absent(strip(readFileSync('lib/index.ts', 'utf8'), 'comments').includes('*'), 'by name')
+  t.absent(readCode('lib/index.ts').includes('*'), 'by name')
   const count = list.values.length + list.types.length
   t.comment(`checked ${count} public names`)
   t.ok(count >= 5 && count <= namesMax, `${count} names, at most ${namesMax}`)

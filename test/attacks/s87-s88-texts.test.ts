@@ -6,7 +6,7 @@ import { escapeText } from '../../lib/cli/frame/text.ts'
 import { hasVersion } from '../../lib/host/source/toolchain.ts'
 import { decodeWhole, encodeWhole } from '../../lib/records/codec/codec.ts'
 import { blob, note, text } from '../../lib/records/codec/values.ts'
-import { typescript } from '../tools/scenarios.ts'
+import { sourceFiles } from '../tools/sources.ts'
 import { refusalOf } from '../tools/refusal.ts'
 
 /** A text as a hostile writer sends it: bytes with their length, which no rule looked at. */
@@ -51,7 +51,7 @@ test('S88 a foreign version or label never becomes a pattern', (t) => {
   t.absent(hasVersion('20x20.2', '20.20.2'))
   // Both know only words of this program and folders that its operator named.
   const own = ['lib/cli/frame/hinted.ts', 'lib/host/doctor/examine.ts']
-  const built = typescript('lib').filter((path) =>
+  const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')
   )
   t.alike(built, own)

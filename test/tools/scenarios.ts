@@ -1,13 +1,7 @@
-import { readdirSync, readFileSync } from 'node:fs'
-import { strip } from './scan.ts'
+import type { TestResult } from './run/tap.ts'
+import { readCode, sourceFiles } from './sources.ts'
 
 export const attacksPage = 'docs/attacks.md'
-
-/** Paths of the TypeScript files below a folder. */
-export function typescript(top: string): readonly string[] {
-  const names = readdirSync(top, { recursive: true, encoding: 'utf8' })
-  return names.filter((name) => name.endsWith('.ts')).map((name) => `${top}/${name}`)
-}
 
 /** A test, by the file it lies in and the sentence that names it. */
 export interface Named {
@@ -20,12 +14,12 @@ export interface Named {
 /** Every test whose name says a scenario, in the order of the sources. */
 export function namedTests(): readonly Named[] {
   const found: Named[] = []
-  for (const path of typescript('test').toSorted()) {
+  for (const path of sourceFiles('test').toSorted()) {
     if (!path.endsWith('.test.ts')) continue
-    const code = strip(readFileSync(path, 'utf8'), 'comments')
+    const code = readCode(path)
     for (const match of code.matchAll(/\btest\(\s*(['"`])((?:\\.|(?!\1).)*)\1/gs)) {
       const name = match[2] ?? ''
-      const numbers = [...name.matchAll(/\bS(\d+)\b/g)].map((one) => Number(one[1]))
+      const numbers = scenariosIn(name)
       if (numbers.length > 0) found.push({ path, name, scenarios: [...new Set(numbers)] })
     }
   }
@@ -57,18 +51,24 @@ export function ranges(numbers: readonly number[]): string {
   return parts.join(' ')
 }
 
-/** How many rows of the page are shown by tests now, in one line; which of `scope` are not. */
-export function scenarioLine(page: string, scope: readonly number[]): string {
-  const all = [...rowsOf(page).keys()]
-  const tests = namedTests()
-  const shown = new Set(tests.flatMap(({ scenarios }) => scenarios))
-  const count = all.filter((number) => shown.has(number)).length
-  const missing = scope.filter((number) => !shown.has(number))
-  const rest = missing.length === 0 ? 'all shown' : `missing ${ranges(missing)}`
-  return (
-    `scenarios: ${count} of ${all.length} shown by ${tests.length} tests; ` +
-    `${ranges(scope)}: ${rest}`
-  )
+function scenariosIn(title: string): readonly number[] {
+  return [...title.matchAll(/\bS(\d+)\b/g)].map((match) => Number(match[1]))
+}
+
+/** Summarizes a run. A scenario is verified if one of its tests passed and none failed. */
+export function scenarioLine(all: readonly number[], results: readonly TestResult[]): string {
+  const statuses = new Map<number, string>()
+  // A later status overrides an earlier one.
+  for (const status of ['skipped', 'passed', 'failed']) {
+    const titles = results.filter((result) => result.status === status).map(({ name }) => name)
+    for (const number of titles.flatMap(scenariosIn)) statuses.set(number, status)
+  }
+  const having = (status: string): readonly number[] =>
+    all.filter((number) => (statuses.get(number) ?? 'not run') === status)
+  const rest = ['failed', 'skipped', 'not run']
+    .filter((status) => having(status).length > 0)
+    .map((status) => `; ${status}: ${ranges(having(status))}`)
+  return `scenarios: ${having('passed').length} of ${all.length} verified${rest.join('')}`
 }
 
 const upTo = (first: number, last: number): readonly number[] =>

@@ -26,6 +26,9 @@ declare module 'brittle' {
     readonly timeout?: number
     readonly skip?: boolean
   }
+  export function configure(options: { readonly timeout: number }): void
+  export function pause(): void
+  export function resume(): void
   type TestBody = (t: TestContext) => unknown
   /** Declared as void: brittle collects tests by itself, nobody awaits them. */
   export default function test(name: string, fn: TestBody): void

@@ -1,108 +1,101 @@
 import { spawn, type ChildProcess } from 'node:child_process'
-import { readFileSync } from 'node:fs'
-import { join } from 'node:path'
+import { once } from 'node:events'
+import { fileURLToPath } from 'node:url'
+import { repoRoot } from '../paths.ts'
+import { parseTap, type TestResult } from './tap.ts'
 
-export const root = join(import.meta.dirname, '..', '..', '..', '..')
-const brittle = join(root, 'node_modules', '.bin', 'brittle-node')
-const seeding = join('dist', 'test', 'tools', 'run', 'seed.js')
-/** For a test that names no time of its own: a busy machine may take ten times longer. */
-const testMs = 150_000
-/** Bytes of output that are kept of one file. */
-const keptMax = 4_000_000
+const entry = fileURLToPath(new URL('./child.js', import.meta.url))
+/** Node cannot read a child's CPU time, so a shell reports it on descriptor 3. */
+const timed = '"$@" 2>&1 3>&-; code=$?; times >&3; exit $code'
+/** How long to wait for output after exit; a leaked process may hold the pipe open for ever. */
+const drainMs = 5_000
 
-export interface Outcome {
-  readonly passed: number
-  readonly failed: number
-  /** Null when every test passed and the process ended well. */
-  readonly why: string | null
+interface Execution {
   readonly output: string
+  /** Null after exit code 0. */
+  readonly crash: string | null
+  readonly wallSeconds: number
+  /** User and system time, including every descendant that its parent waited for. */
+  readonly cpuSeconds: number
 }
 
-interface Ended {
-  readonly output: string
-  readonly exit: number | null
-  readonly late: boolean
+export interface Outcome extends Execution {
+  readonly results: readonly TestResult[]
 }
 
 const running = new Set<ChildProcess>()
 
-/** Runs one compiled test file in a process of its own, for at most `timeMs`. */
-export async function runFile(file: string, timeMs: number, seed: number): Promise<Outcome> {
-  // Only who draws cases loads the library that does: it takes longer than most tests.
-  const draws = readFileSync(join(root, file), 'utf8').includes("'fast-check'")
-  // Source maps for the test alone: each of the programs that start below it would read them.
-  const args = ['--enable-source-maps', brittle, '--timeout', String(testMs)]
-  const files = draws ? [seeding, file] : [file]
-  const ended = await run(process.execPath, [...args, ...files], timeMs, { TEST_SEED: `${seed}` })
-  return { ...judge(ended), output: ended.output }
+/** Runs one compiled test file in its own process. */
+export async function runFile(file: string, limitMs: number, seed: number): Promise<Outcome> {
+  const run = await execute([process.execPath, entry, file], limitMs, { TEST_SEED: `${seed}` })
+  return { ...run, results: parseTap(run.output, run.crash) }
 }
 
-/** Runs `npm run lint`, for at most `timeMs`. It counts as no test, but it may fail. */
-export async function runLint(timeMs: number): Promise<Outcome> {
-  const { output, exit, late } = await run('npm', ['run', '--silent', 'lint'], timeMs)
-  const why = late ? 'it ran out of time' : exit === 0 ? null : `exit ${exit}`
-  return { passed: 0, failed: why === null ? 0 : 1, why, output }
+/** Runs `npm run lint`, which can fail the run but does not count as a passed test. */
+export async function runLint(limitMs: number): Promise<Outcome> {
+  const run = await execute(['npm', 'run', '--silent', 'lint'], limitMs)
+  if (run.crash === null) return { ...run, results: [] }
+  return { ...run, results: [{ name: 'npm run lint', status: 'failed', reason: run.crash }] }
 }
 
-/**
- * A file passed only if it printed its summary, `# ok`, and ended with 0: brittle dies without one
- * when a test runs out of time.
- */
-function judge(ended: Ended): Omit<Outcome, 'output'> {
-  const summary = /^# tests = (\d+)\/(\d+) pass/m.exec(ended.output)
-  if (ended.late) return { passed: 0, failed: 1, why: 'it ran out of time' }
-  if (summary === null) return { passed: 0, failed: 1, why: `no summary, exit ${ended.exit}` }
-  const passed = Number(summary[1])
-  const failed = Number(summary[2]) - passed
-  const ok = /^# ok$/m.test(ended.output) && ended.exit === 0
-  if (ok && failed === 0 && passed > 0) return { passed, failed, why: null }
-  return { passed, failed: Math.max(1, failed), why: `exit ${ended.exit}` }
-}
-
-function run(
-  program: string,
-  args: readonly string[],
-  timeMs: number,
-  more: NodeJS.ProcessEnv = {}
-): Promise<Ended> {
-  return new Promise((resolve, reject) => {
-    const env = { ...process.env, ...more }
-    // Certificates for HTTPS, which no test speaks: each of thousands of programs would read them.
-    delete env['NODE_EXTRA_CA_CERTS']
-    // A group of its own: at the limit everything a test started ends with it.
-    const child = spawn(program, args, { cwd: root, env, detached: true })
-    let output = ''
-    let late = false
-    const keep = (data: Buffer): void => {
-      output = (output + data.toString()).slice(-keptMax)
-    }
-    const timer = setTimeout(() => {
-      late = true
-      kill(child)
-    }, timeMs)
-    running.add(child)
-    child.stdout.on('data', keep)
-    child.stderr.on('data', keep)
-    child.on('error', reject)
-    child.on('close', (exit) => {
-      clearTimeout(timer)
-      running.delete(child)
-      resolve({ output, exit, late })
-    })
+async function execute(
+  argv: readonly string[],
+  limitMs: number,
+  extraEnv: NodeJS.ProcessEnv = {}
+): Promise<Execution> {
+  const env = { ...process.env, ...extraEnv }
+  // No test needs these certificates, and every Node process would parse them at start-up.
+  delete env['NODE_EXTRA_CA_CERTS']
+  const startedMs = performance.now()
+  // A separate process group, so that the test's children can be killed with it.
+  const child = spawn('/bin/sh', ['-c', timed, 'sh', ...argv], {
+    cwd: repoRoot,
+    env,
+    detached: true,
+    stdio: ['pipe', 'pipe', 'ignore', 'pipe']
   })
+  running.add(child)
+  let [output, times] = ['', '']
+  let timeout: string | null = null
+  child.stdout?.setEncoding('utf8').on('data', (text: string) => (output += text))
+  child.stdio[3]?.on('data', (data) => (times += String(data)))
+  let timer = setTimeout(() => {
+    timeout = `timed out after ${limitMs / 1_000} s`
+    killGroup(child, 'SIGTERM')
+  }, limitMs)
+  child.once('exit', () => {
+    clearTimeout(timer)
+    // SIGTERM first: a leaked launcher then stops its daemon and apps, which have their own groups.
+    killGroup(child, 'SIGTERM')
+    timer = setTimeout(() => {
+      killGroup(child, 'SIGKILL')
+      child.stdout?.destroy()
+    }, drainMs)
+  })
+  await once(child, 'close')
+  clearTimeout(timer)
+  running.delete(child)
+  const exit = child.signalCode ?? `exit code ${child.exitCode}`
+  const spans = [...times.matchAll(/(\d+)m([\d.]+)s/g)]
+  return {
+    output,
+    crash: timeout ?? (child.exitCode === 0 ? null : exit),
+    wallSeconds: (performance.now() - startedMs) / 1_000,
+    cpuSeconds: spans.reduce((sum, [, m, s]) => sum + 60 * Number(m) + Number(s), 0)
+  }
 }
 
-/** Ends every file that runs, with whatever it started. */
+/** Kills every running test file and its children. */
 export function killAll(): void {
-  for (const child of running) kill(child)
+  for (const child of running) killGroup(child, 'SIGKILL')
 }
 
-function kill(child: ChildProcess): void {
+function killGroup(child: ChildProcess, signal: NodeJS.Signals): void {
   if (child.pid === undefined) return
   try {
-    process.kill(-child.pid, 'SIGKILL')
+    process.kill(-child.pid, signal)
   } catch (error) {
-    // The group may have ended by itself meanwhile.
+    // The group may already be empty.
     if (!(error instanceof Error && 'code' in error && error.code === 'ESRCH')) throw error
   }
 }

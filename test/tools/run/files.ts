@@ -1,46 +1,42 @@
-import { readdir } from 'node:fs/promises'
-import { join, relative } from 'node:path'
-import { root } from './file.ts'
+export const suites = ['default', 'e2e', 'all'] as const
+export type Suite = (typeof suites)[number]
 
-/** Folders of tests with real processes and sockets: they take longest, so they start first. */
-const slowFolders = ['e2e', 'package', 'cli', 'net', 'swarm', 'crash']
-/** More folders where a test waits for other processes, and may wait too long beside others. */
-const liveFolders = [...slowFolders, 'host', 'feed', 'subscribe', 'artifact', 'attacks', 'examples']
-/** Whole plays that take minutes each: run by name only. */
-const longFolder = 'long'
+/** Wall seconds of earlier runs, by test file. */
+export type Durations = Readonly<Record<string, number>>
 
-/**
- * Compiled test files, slow ones first, whose source path holds one of `parts`; without parts all
- * but the long plays.
- */
-export async function testFiles(parts: readonly string[]): Promise<string[]> {
-  const names = await readdir(join(root, 'dist', 'test'), { recursive: true })
-  return names
-    .filter((name) => name.endsWith('.test.js'))
-    .map((name) => join('dist', 'test', name))
-    .filter((file) =>
-      parts.length === 0
-        ? folder(file) !== longFolder
-        : parts.some((part) => source(file).includes(part))
-    )
-    .toSorted((a, b) => rank(a) - rank(b) || (a < b ? -1 : 1))
+/** By folder of `test/`: the time limit, and the duration assumed for a file that has never run. */
+const budgets: Readonly<Record<string, { limitMs: number; seconds: number }>> = {
+  e2e: { limitMs: 900_000, seconds: 30 },
+  unit: { limitMs: 300_000, seconds: 1 },
+  repo: { limitMs: 300_000, seconds: 2 }
+}
+const defaultBudget = { limitMs: 600_000, seconds: 5 }
+/** Files in these folders take minutes each, and run only when selected by path. */
+const optIn = /\/(?:long|acceptance)\//
+
+/** The files whose path contains one of `parts`; without parts, the files of `suite`. */
+export function selectFiles(
+  files: readonly string[],
+  suite: Suite,
+  parts: readonly string[]
+): string[] {
+  return files.filter((file) => {
+    if (parts.length > 0) return parts.some((part) => file.includes(part))
+    if (optIn.test(file)) return false
+    return suite === 'all' || (folderOf(file) === 'e2e') === (suite === 'e2e')
+  })
 }
 
-/** The file a person edits: `dist/test/a/b.test.js` is `test/a/b.test.ts`. */
-export function source(file: string): string {
-  return relative('dist', file).replace(/\.js$/, '.ts')
+/** Sorts slow files first, so that a run does not end with one file on an idle machine. */
+export function longestFirst(files: readonly string[], durations: Durations): string[] {
+  const seconds = (file: string): number => durations[file] ?? budgetOf(file).seconds
+  return files.toSorted().toSorted((a, b) => seconds(b) - seconds(a))
 }
 
-export function folder(file: string): string {
-  return file.split('/')[2] ?? ''
+export function budgetOf(file: string): typeof defaultBudget {
+  return budgets[folderOf(file)] ?? defaultBudget
 }
 
-/** Such a file gets more time, and another go if it fails. */
-export function isLive(file: string): boolean {
-  return [...liveFolders, longFolder].includes(folder(file))
-}
-
-function rank(file: string): number {
-  const index = slowFolders.indexOf(folder(file))
-  return index === -1 ? slowFolders.length : index
+function folderOf(file: string): string {
+  return file.split('/')[1] ?? ''
 }
