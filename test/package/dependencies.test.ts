@@ -1,4 +1,5 @@
 // Users install without our lockfile, so package.json alone must fix the versions that matter.
+import { spawnSync } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -77,6 +78,14 @@ test('doctor reports missing, broken and crashing addons, and nested drift', asy
       'warn untested versions: fs-native-extensions 1.1.0 (expected 1.0.0)'
     ]
   )
+})
+
+test('doctor itself runs when no addon can load', async (t) => {
+  const args = ['dist/bin/ota-node.js', 'doctor', '--json', '--home', await t.tmp()]
+  const env = { NODE_OPTIONS: '--no-addons' }
+  const { status, stdout } = spawnSync(process.execPath, args, { env, encoding: 'utf8' })
+  t.is(status, 1)
+  t.ok(stdout.includes('"FAULTS_FOUND"') && stdout.includes('sodium-native'))
 })
 
 test('the jail gets the shared libraries of a Node outside the system folders', (t) => {

@@ -1,20 +1,15 @@
-import { realDisk } from '../../../host/disk.ts'
-import { examine } from '../../../host/doctor/examine.ts'
-import { finding, judgeMachine, type Finding } from '../../../host/doctor/findings.ts'
-import { SourceBuilder } from '../../../host/source/builder.ts'
-import { isOtaError } from '../../../base/errors.ts'
-import { callDaemon } from '../../../control/client.ts'
+import type { Finding } from '../../../host/doctor/findings.ts'
+import { checkPackages } from '../../../host/doctor/packages.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
-import { faultText, judgeConfig } from '../config/read.ts'
-import { configFileOf, controlSocket, homeOf } from '../home.ts'
-import type { NodeStatus } from '../views.ts'
-import { readBelief } from '../offline/belief.ts'
-import { judgeNetwork } from './network.ts'
 
 /** Says what was found; ends with `FAULTS_FOUND` if anything fails. */
 export async function run(context: Context): Promise<Outcome> {
-  const findings = await examineAll(context)
+  const packages = await checkPackages()
+  // The other checks import the addons, so a broken one would crash this process.
+  const findings = packages.some(({ state }) => state === 'fail')
+    ? packages
+    : [...(await (await import('./checks.ts')).examineAll(context)), ...packages]
   for (const one of findings) {
     const next = one.next === null ? null : context.out.typed(one.next)
     context.out.result('finding', { ...one, next }, linesOf({ ...one, next }))
@@ -25,63 +20,6 @@ export async function run(context: Context): Promise<Outcome> {
   if (data.fail === 0) return { data }
   const count = data.fail === 1 ? 'one thing fails' : `${data.fail} things fail`
   return { data, code: 'FAULTS_FOUND', message: `${count}, see above` }
-}
-
-async function examineAll(context: Context): Promise<readonly Finding[]> {
-  const home = homeOf(context)
-  const disk = realDisk()
-  const { file, named } = configFileOf(context)
-  const { found, faults } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
-  const configs = faults.map((fault) =>
-    finding('config', 'fail', faultText(fault), 'mend that line, then: ota-node config check')
-  )
-  if (found === null) return configs
-  const { config } = found
-  const sound = finding('config', 'ok', 'the configuration is sound')
-  if ((await disk.stat(home)) === null) {
-    const text = `there is no home at ${home}`
-    return [sound, finding('home', 'fail', text, 'run: ota-node join JOIN, then: ota-node run')]
-  }
-  const { user } = config.app
-  const { shadow, phoneHome } = config.policy
-  const machine = judgeMachine(await examine(disk, home), { user, shadow, phoneHome })
-  const builds = config.policy.build ? [await building()] : []
-  const { status, feeds } = await asked(context)
-  const believed = (await readBelief(disk, home))?.believed ?? null
-  const network = judgeNetwork({ nowMs: Date.now(), status, feeds, believed, config })
-  return [sound, ...machine, ...builds, ...network]
-}
-
-/** Whether what `[policy] build` asks for can be done here. */
-async function building(): Promise<Finding> {
-  try {
-    await new SourceBuilder(realDisk()).check()
-    return finding('build', 'ok', 'releases that bring their source are built here')
-  } catch (error) {
-    if (!isOtaError(error, 'CANNOT_BUILD')) throw error
-    const next = 'install git and bubblewrap, or allow user namespaces'
-    return finding('build', 'fail', `[policy] build cannot be done here: ${error.message}`, next)
-  }
-}
-
-interface Asked {
-  readonly status: NodeStatus | null
-  readonly feeds: readonly { readonly key: string; readonly state: string }[]
-}
-
-/** What the daemon says, if one is there. */
-async function asked(context: Context): Promise<Asked> {
-  const socket = await controlSocket(context)
-  try {
-    const status = await callDaemon(socket, { method: 'GET', path: '/status' })
-    const trust = await callDaemon(socket, { method: 'GET', path: '/trust' })
-    // The daemon of this build answers in the shapes of `node` and of the dump.
-    const { feeds } = trust as Pick<Asked, 'feeds'>
-    return { status: status as NodeStatus, feeds }
-  } catch (error) {
-    if (isOtaError(error, 'NO_PEERS')) return { status: null, feeds: [] }
-    throw error
-  }
 }
 
 function linesOf({ id, state, text, next }: Finding): readonly string[] {

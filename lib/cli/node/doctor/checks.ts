@@ -1,0 +1,74 @@
+import { realDisk } from '../../../host/disk.ts'
+import { examine } from '../../../host/doctor/examine.ts'
+import { finding, judgeMachine, type Finding } from '../../../host/doctor/findings.ts'
+import { checkJailedNode } from '../../../host/doctor/jailed-node.ts'
+import { SourceBuilder } from '../../../host/source/builder.ts'
+import { isOtaError } from '../../../base/errors.ts'
+import { callDaemon } from '../../../control/client.ts'
+import type { Context } from '../../frame/program.ts'
+import { faultText, judgeConfig } from '../config/read.ts'
+import { configFileOf, controlSocket, homeOf } from '../home.ts'
+import type { NodeStatus } from '../views.ts'
+import { readBelief } from '../offline/belief.ts'
+import { judgeNetwork } from './network.ts'
+
+/** Checks the configuration, the machine, the home and the network. */
+export async function examineAll(context: Context): Promise<readonly Finding[]> {
+  const home = homeOf(context)
+  const disk = realDisk()
+  const { file, named } = configFileOf(context)
+  const { found, faults } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
+  const configs = faults.map((fault) =>
+    finding('config', 'fail', faultText(fault), 'mend that line, then: ota-node config check')
+  )
+  if (found === null) return configs
+  const { config } = found
+  const sound = finding('config', 'ok', 'the configuration is sound')
+  if ((await disk.stat(home)) === null) {
+    const text = `there is no home at ${home}`
+    return [sound, finding('home', 'fail', text, 'run: ota-node join JOIN, then: ota-node run')]
+  }
+  const { user } = config.app
+  const { shadow, phoneHome } = config.policy
+  const facts = await examine(disk, home)
+  const { jail } = facts.capabilities
+  const jailed = jail === null ? [] : [await checkJailedNode(jail, shadow)]
+  const machine = judgeMachine(facts, { user, shadow, phoneHome })
+  const builds = config.policy.build ? [await building()] : []
+  const { status, feeds } = await asked(context)
+  const believed = (await readBelief(disk, home))?.believed ?? null
+  const network = judgeNetwork({ nowMs: Date.now(), status, feeds, believed, config })
+  return [sound, ...machine, ...jailed, ...builds, ...network]
+}
+
+/** Whether what `[policy] build` asks for can be done here. */
+async function building(): Promise<Finding> {
+  try {
+    await new SourceBuilder(realDisk()).check()
+    return finding('build', 'ok', 'releases that bring their source are built here')
+  } catch (error) {
+    if (!isOtaError(error, 'CANNOT_BUILD')) throw error
+    const next = 'install git and bubblewrap, or allow user namespaces'
+    return finding('build', 'fail', `[policy] build cannot be done here: ${error.message}`, next)
+  }
+}
+
+interface Asked {
+  readonly status: NodeStatus | null
+  readonly feeds: readonly { readonly key: string; readonly state: string }[]
+}
+
+/** What the daemon says, if one is there. */
+async function asked(context: Context): Promise<Asked> {
+  const socket = await controlSocket(context)
+  try {
+    const status = await callDaemon(socket, { method: 'GET', path: '/status' })
+    const trust = await callDaemon(socket, { method: 'GET', path: '/trust' })
+    // The daemon of this build answers in the shapes of `node` and of the dump.
+    const { feeds } = trust as Pick<Asked, 'feeds'>
+    return { status: status as NodeStatus, feeds }
+  } catch (error) {
+    if (isOtaError(error, 'NO_PEERS')) return { status: null, feeds: [] }
+    throw error
+  }
+}
