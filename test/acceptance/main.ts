@@ -1,153 +1,78 @@
-/**
- * A real program with state of its own on a real node: Verdaccio of the npm registry goes through
- * two versions, the second of which keeps its secret in another form, and meets a third that cannot
- * start on this Node: its rehearsal beside the second one shows it, and nobody waits for a moment.
- * Released again without a rehearsal it takes over, and is taken back. What people published has to
- * be there all along. It installs from the registry, so it is a command of its own.
- */
+// Upgrades and rolls back real services under load, with Upswell installed from its tarball.
+import { execFileSync } from 'node:child_process'
+import { chown } from 'node:fs/promises'
+import { userInfo } from 'node:os'
+import { join, resolve } from 'node:path'
 import createTestnet from '@hyperswarm/testnet'
-import { mkdtemp, rm } from 'node:fs/promises'
-import { tmpdir } from 'node:os'
-import { join } from 'node:path'
-import { Ceremony } from '../demo/ceremony.ts'
-import { Fleet, type Member } from '../demo/fleet.ts'
-import { stop, stopAll } from '../demo/proc.ts'
-import type { Shipped } from '../demo/releases.ts'
-import { findJail } from '../../lib/host/jail/jail.ts'
-import { isSettled, plan, seed, until } from '../e2e/world.ts'
+import {
+  matrixFlags,
+  runMatrix,
+  select,
+  usageError,
+  type Case,
+  type CaseContext
+} from '../install/matrix.ts'
+import { installInProject, packTarball } from '../install/package.ts'
+import { Shell } from '../install/shell.ts'
 import { readFlags } from '../tools/flags.ts'
-import { layUnseen, layVersion, versions, whyNoRegistry } from './packages.ts'
-import { Registry } from './registry.ts'
-import { Visitor } from './visitor.ts'
+import { Cluster } from './cluster.ts'
+import { Scenario } from './scenario.ts'
+import { services } from './services.ts'
+import { runVerdaccio } from './verdaccio/scenario.ts'
 
-readFlags({})
-const patienceMs = 300_000
-
-interface Ground {
-  readonly root: string
-  readonly bootstrap: string
-  fleet: Fleet | null
-}
-
-/** Release one version, in place of another if told, and wait for what has to come of it. */
-type Ship = (
-  shipped: Shipped,
-  reached: (member: Member, release: string) => boolean,
-  after?: string
-) => Promise<string>
-
-function say(text: string): void {
-  process.stdout.write(`${text}\n`)
-}
-
-function must(holds: boolean, what: string): void {
-  if (!holds) throw new Error(`it does not hold that ${what}`)
-  say(`  ok  ${what}`)
-}
-
-async function accept(ground: Ground): Promise<void> {
-  const shipped: Shipped[] = []
-  for (const version of versions) {
-    shipped.push(await layVersion(join(ground.root, 'releases'), version))
-    say(`verdaccio ${version.version} is installed from the registry`)
+const isRoot = userInfo().uid === 0
+const { values: flags } = readFlags({
+  options: {
+    scenario: { type: 'string', default: Object.keys(services).join() },
+    user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
+    tarball: { type: 'string' },
+    ...matrixFlags
   }
-  const [first, second, third] = shipped
-  if (first === undefined || second === undefined || third === undefined) return
-  const ceremony = await Ceremony.found(ground.root, ground.bootstrap)
-  await ceremony.invite(1)
-  const { root, bootstrap } = ground
-  const fleet = await Fleet.lay({ root, nodes: 1, inviteFile: ceremony.inviteFile, bootstrap })
-  ground.fleet = fleet
-  const [member] = fleet.members
-  if (member === undefined) return
-  const ship: Ship = async (version, reached, after) => {
-    say(`packing, signing and publishing ${version.label}`)
-    const how = after === undefined ? plan : { ...plan, supersedes: after }
-    const release = await ceremony.release(version, { plan: how, seeds: 0, patches: false })
-    const seeder = seed({ ...ground, ceremony, fleet })
-    await until(fleet, version.label, () => reached(member, release), patienceMs)
-    await stop(seeder, 8_000)
-    return release
-  }
-  fleet.start(member)
-  await live(new Registry(member.port), { ship, member }, [first, second, third])
+})
+const scenarios = select(flags.scenario, [...Object.keys(services), 'verdaccio'])
+const users = select(flags.user, ['root', 'ordinary'])
+if (users.includes('root') && !isRoot) usageError('--user root must be run as root')
+
+/** Exists on every distribution, and differs from `nobody`, which the jail uses. */
+const unprivileged = isRoot ? 'daemon' : userInfo().username
+const idOf = (flag: string): number => Number(execFileSync('id', [flag, unprivileged]))
+const [uid, gid] = [idOf('-u'), idOf('-g')]
+
+const testnet = await createTestnet(3)
+const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join()
+let installed: Promise<string> | undefined
+
+async function install(root: string): Promise<string> {
+  const tarball = flags.tarball ?? (await packTarball(join(root, 'package')))
+  return await installInProject(join(root, 'install'), [resolve(tarball)])
 }
 
-/** It failed here, by its own fault. */
-function isRefused({ status }: Member, release: string): boolean {
-  return status?.quarantine.some((one) => one.release === release && one.why === 'own') === true
-}
-
-/** What people do while versions come and go. */
-async function live(
-  registry: Registry,
-  node: { readonly ship: Ship; readonly member: Member },
-  [first, second, third]: readonly [Shipped, Shipped, Shipped]
+async function runService(
+  { root, folder, signal, log }: CaseContext,
+  create: (typeof services)[string],
+  user: string
 ): Promise<void> {
-  const { ship, member } = node
-  await ship(first, isSettled(first))
-  say(`${first.label} runs`)
-  await registry.publish('alpha', await registry.login('alice', 'new'))
-  must(await registry.holds('alpha'), 'alice has an account and has published alpha')
-  const visitor = new Visitor(registry)
-  visitor.start()
-  await ship(second, isSettled(second))
-  say(`${second.label} runs`)
-  must(await registry.holds('alpha'), 'alpha is there, as it was published')
-  await registry.publish('beta', await registry.login('alice', 'known'))
-  must(await registry.holds('beta'), 'alice logs in with her password and has published beta')
-  const { asked: asksBefore, lost: lostBefore, putOff: before } = visitor.met
-  must(lostBefore === 0, `none of ${asksBefore} requests was lost, ${before} were put off`)
-  const isOver = (seen: Member, release: string): boolean =>
-    isSettled(second)(seen) && isRefused(seen, release)
-  const pid = member.status?.app?.pid
-  const bad = await ship(third, isOver)
-  must(isRefused(member, bad), `${third.label} failed, and ${second.label} serves`)
-  const jail = await findJail()
-  if (jail.tag === 'none') say(`no rehearsal without a jail (${jail.why}): it was taken back`)
-  else must(member.status?.app?.pid === pid, `${second.label} was never interrupted`)
-  const unseen = await layUnseen(third)
-  const worse = await ship(unseen, isOver, bad)
-  must(isRefused(member, worse), `${unseen.label} took over unseen, and was taken back`)
-  must(member.status?.app?.pid !== pid, `${second.label} was started again for it`)
-  must((await registry.holds('alpha')) && (await registry.holds('beta')), 'both packages are there')
-  await registry.publish('gamma', await registry.login('alice', 'known'))
-  must(await registry.holds('gamma'), 'and alice has published gamma')
-  // Who waits for longer than a minute is told to come again.
-  const { asked, lost, putOff, longestMs } = await visitor.stop()
-  say(`${asked} requests all along, ${putOff} were put off, the longest waited ${longestMs} ms`)
-  must(lost === 0, 'none of them was refused or cut')
-}
-
-async function main(): Promise<number> {
-  const none = await whyNoRegistry()
-  if (none !== null) {
-    say(`skipped: the npm registry cannot be asked for verdaccio: ${none}`)
-    return 0
-  }
-  const begun = performance.now()
-  const testnet = await createTestnet(6)
-  const root = await mkdtemp(join(tmpdir(), 'upswell-acceptance-'))
-  const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-  const ground: Ground = { root, bootstrap, fleet: null }
-  let failed: string | null = null
+  const bin = await (installed ??= install(root))
+  const account = isRoot && user === 'ordinary' ? { uid, gid } : undefined
+  if (account !== undefined) await chown(folder, uid, gid)
+  const shell = new Shell({ folder, bin, account, signal })
   try {
-    await accept(ground)
-  } catch (error) {
-    failed = error instanceof Error ? error.message : String(error)
+    const service = await create(shell)
+    const cluster = new Cluster(shell, bootstrap)
+    await cluster.start(user === 'root' ? unprivileged : null)
+    await new Scenario({ cluster, service, appUid: uid, log }).run()
+  } finally {
+    await shell.close()
   }
-  await ground.fleet?.stop()
-  await stopAll()
-  await testnet.destroy()
-  if (process.env['UPSWELL_KEEP'] !== undefined) say(`kept: ${root}`)
-  else await rm(root, { recursive: true, force: true, maxRetries: 5 })
-  if (failed !== null) process.stderr.write(`acceptance: error: ${failed}\n`)
-  say(`${failed === null ? 'accepted' : 'not accepted'}, ${seconds(begun)} s`)
-  return failed === null ? 0 : 1
 }
 
-function seconds(begun: number): number {
-  return Math.round((performance.now() - begun) / 1_000)
-}
-
-process.exitCode = await main()
+const cases = scenarios.flatMap((name): Case[] => {
+  const create = services[name]
+  if (create === undefined) return [{ name, run: ({ folder }) => runVerdaccio(folder, bootstrap) }]
+  return users.map((user) => ({
+    name: `${name}-${user}`,
+    run: (context) => runService(context, create, user)
+  }))
+})
+await runMatrix(cases, flags)
+await testnet.destroy()

@@ -2,10 +2,10 @@ import { execFile } from 'node:child_process'
 import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
-import type { Shipped } from '../demo/releases.ts'
+import type { Shipped } from '../../demo/releases.ts'
 
 /** What the packager of Verdaccio adds to it: a start, a check, a migration. */
-const added = join(process.cwd(), 'fixtures', 'acceptance')
+const added = join(process.cwd(), 'fixtures', 'acceptance', 'verdaccio')
 
 /** A version of Verdaccio in the registry, and the form in which it keeps its secret. */
 export interface Version {
