@@ -1,7 +1,7 @@
 import { OtaError } from '../../base/errors.ts'
-import { DAY, GIB, HOUR, KIB, MIB, MINUTE, PPM, SECOND } from '../../base/units.ts'
+import { durationMs, sharePpm } from '../../base/parse.ts'
+import { DAY, GIB, HOUR, KIB, MIB, MINUTE, SECOND } from '../../base/units.ts'
 
-const DURATIONS: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
 const SIZES: Readonly<Record<string, number>> = {
   '': 1,
   B: 1,
@@ -18,10 +18,8 @@ const SIZES: Readonly<Record<string, number>> = {
 
 /** Reads `90s 10m 6h 14d` (also `250ms`) as milliseconds; throws `USAGE` that names `what`. */
 export function parseDuration(text: string, what: string): number {
-  const match = /^(\d+(?:\.\d+)?)(ms|s|m|h|d)$/.exec(text)
-  const unit = DURATIONS[match?.[2] ?? '']
-  const ms = unit === undefined ? NaN : Math.round(Number(match?.[1]) * unit)
-  if (!Number.isSafeInteger(ms)) {
+  const ms = durationMs(text)
+  if (ms === null) {
     throw new OtaError('USAGE', `${what} is a duration, got "${text}"`, {
       hint: 'write it as 90s, 10m, 6h or 14d'
     })
@@ -37,7 +35,8 @@ const moment =
  * `USAGE`.
  */
 export function parseMoment(text: string, what: string, nowMs: number): number {
-  if (/^\d+(?:\.\d+)?(?:ms|s|m|h|d)$/.test(text)) return nowMs + parseDuration(text, what)
+  const delayMs = durationMs(text)
+  if (delayMs !== null) return nowMs + delayMs
   const [whole, day] = moment.exec(text) ?? []
   // Of a day alone `Date` makes midnight in UTC, and of 30 February 2 March.
   const time = whole === day ? `${text}T00:00` : text
@@ -66,20 +65,15 @@ export function parseSize(text: string, what: string): number {
   return bytes
 }
 
-/**
- * Reads a share as ppm: a number 0 to 100 is per cent, and so is `"0.1%"`. A bare number between 0
- * and 1 is refused, as 0.1 where 10 % was meant has cost fleets (S57). Throws `USAGE`.
- */
+/** Parses a percentage to ppm; throws `USAGE` that names `what`. */
 export function parseShare(text: string, what: string): number {
-  const match = /^(\d+(?:\.\d+)?)(%?)$/.exec(text)
-  const percent = Number(match?.[1] ?? NaN)
-  if (match !== null && match[2] === '' && percent > 0 && percent < 1) {
+  const ppm = sharePpm(text)
+  if (ppm === 'ambiguous') {
     throw new OtaError('USAGE', `${what} is ${text}: a bare number between 0 and 1 is refused`, {
-      hint: `write ${text}% or ${percent * 100}`
+      hint: `write ${text}% or ${Number(text) * 100}`
     })
   }
-  const ppm = Math.round((percent * PPM) / 100)
-  if (!Number.isSafeInteger(ppm) || ppm > PPM) {
+  if (typeof ppm !== 'number') {
     throw new OtaError('USAGE', `${what} is a share from 0 to 100, got "${text}"`)
   }
   return ppm

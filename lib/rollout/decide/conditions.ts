@@ -1,4 +1,5 @@
 import { equal } from '../../base/bytes.ts'
+import { isAtLeast } from '../../base/parse.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { wireVersions } from '../../records/frames/standing.ts'
 import { refusals } from '../../trust/views/permission.ts'
@@ -148,7 +149,7 @@ function eligibility(scene: Scene): Answers {
   const offer = offerFor(artifacts, self.platform)
   const hasTree = line(offer.artifact !== null, offer.text)
   const { requires, selector } = policy.who
-  const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon, requires.daemon)
+  const isNewEnough = requires.daemon === '' || isAtLeast(self.daemon ?? '', requires.daemon)
   const speaks = requires.protoLow <= wireVersions.high && requires.protoHigh >= wireVersions.low
   const schema = input.node.schema ?? null
   const unfit = unfitText(scene) ?? (reachesSchema(policy, schema) ? null : farText(policy, schema))
@@ -251,20 +252,6 @@ function either(ok: boolean, [met, unmet]: readonly [string, string]): Omit<Cond
 
 function isAmong(id: Uint8Array, list: readonly Uint8Array[]): boolean {
   return list.some((one) => equal(one, id))
-}
-
-/** Versions as numbers with dots; what cannot be read is not enough. */
-function isAtLeast(have: string | undefined, need: string): boolean {
-  const a = have === undefined ? null : numbersOf(have)
-  const b = numbersOf(need)
-  if (a === null || b === null) return false
-  const at = a.findIndex((value, i) => value !== b[i])
-  return at < 0 || (a[at] ?? 0) > (b[at] ?? 0)
-}
-
-function numbersOf(text: string): readonly number[] | null {
-  const match = /^(?:>=\s*)?(\d+)(?:\.(\d+))?(?:\.(\d+))?$/.exec(text.trim())
-  return match === null ? null : [1, 2, 3].map((i) => Number(match[i] ?? 0))
 }
 
 /** A node may go below no floor: whether taking back to `previous` is allowed. */

@@ -1,6 +1,6 @@
 import { OtaError } from '../../base/errors.ts'
+import { durationMs, sharePpm } from '../../base/parse.ts'
 import { showHidden } from '../../base/typed.ts'
-import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 
 /** An object of a policy file: every key is taken once, and what is left over is wrong. */
 export class Section {
@@ -43,25 +43,20 @@ export class Section {
   }
 }
 
-const units: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }
-
 /** `90s 10m 6h 14d`, in ms. */
 export function readDuration(value: unknown, path: string): number {
-  const match = typeof value === 'string' ? /^(\d{1,9})(ms|s|m|h|d)$/.exec(value) : null
-  const unit = units[match?.[2] ?? '']
-  if (match === null || unit === undefined) return wrong(value, path, 'a duration like "10m"')
-  return Number(match[1]) * unit
+  const ms = typeof value === 'string' ? durationMs(value) : null
+  return ms ?? wrong(value, path, 'a duration like "10m"')
 }
 
 /** A share in ppm: a number 0–100, or text like "0.1%". 0.1 alone could be meant as 10 % (S57). */
 export function readShare(value: unknown, path: string): number {
-  const text = typeof value === 'string' ? /^(\d{1,3}(?:\.\d{1,4})?)%$/.exec(value) : null
-  if (text !== null) return sharePpm(Number(text[1]), path)
-  if (typeof value !== 'number') return wrong(value, path, 'a number 0 to 100, or like "0.1%"')
-  if (value > 0 && value < 1) {
-    return refuse(path, `${value} is ambiguous, write "${value}%" or ${value * 100}`)
-  }
-  return sharePpm(value, path)
+  const ppm = sharePpm(value)
+  if (typeof ppm === 'number') return ppm
+  if (ppm === 'malformed') return wrong(value, path, 'a number 0 to 100, or like "0.1%"')
+  const percent = Number.parseFloat(String(value))
+  if (ppm === 'out-of-range') return refuse(path, `${percent} is not between 0 and 100 %`)
+  return refuse(path, `${percent} is ambiguous, write "${percent}%" or ${percent * 100}`)
 }
 
 /** A fraction 0..1 in ppm, for the error bounds of the gate. */
@@ -133,12 +128,6 @@ export function refuse(path: string, why: string): never {
   throw new OtaError('POLICY_INVALID', `policy ${path === '' ? 'file' : path}: ${why}`, {
     facts: { path }
   })
-}
-
-function sharePpm(percent: number, path: string): number {
-  const ppm = Math.round(percent * 10_000)
-  if (!(ppm >= 0 && ppm <= 1_000_000)) return refuse(path, `${percent} is not between 0 and 100 %`)
-  return ppm
 }
 
 /** Why a field of a policy is refused that the program's own file says. */
