@@ -1,19 +1,22 @@
+import ipaddr from 'ipaddr.js'
+
+const localRanges: ReadonlySet<string> = new Set([
+  'unspecified',
+  'loopback',
+  'linkLocal',
+  'private',
+  'uniqueLocal',
+  'carrierGradeNat'
+])
+
 /**
- * The /24 (IPv6: /48) of an address, null for private, link-local and loopback ones: one house or
- * one data centre may hold many nodes, one bought range must not fill our places.
+ * The /24 (IPv6: /48) of a public address, used to stop one address range from taking all
+ * connections. Null for local addresses, because one site may run many nodes.
  */
 export function subnetOf(host: string): string | null {
-  const octets = host.split('.').map(Number)
-  if (octets.length === 4) return isPrivate(octets) ? null : octets.slice(0, 3).join('.')
-  if (!host.includes(':')) return null
-  const groups = host.toLowerCase().split(':')
-  if (/^(f[cd]|fe[89ab]|:)/.test(host.toLowerCase())) return null
-  return groups.slice(0, 3).join(':')
-}
-
-function isPrivate([a = 0, b = 0]: readonly number[]): boolean {
-  if (a === 10 || a === 127 || a === 0) return true
-  if (a === 172) return b >= 16 && b < 32
-  if (a === 100) return b >= 64 && b < 128
-  return (a === 192 && b === 168) || (a === 169 && b === 254)
+  if (!ipaddr.isValid(host)) return null
+  const address = ipaddr.process(host)
+  if (localRanges.has(address.range())) return null
+  const prefixBytes = address.kind() === 'ipv4' ? 3 : 6
+  return address.toByteArray().slice(0, prefixBytes).join('.')
 }

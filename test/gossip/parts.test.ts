@@ -102,6 +102,9 @@ test('one bought range is one subnet, a house or a machine is none', (t) => {
   for (const host of ['127.0.0.1', '10.1.2.3', '192.168.0.9', '172.16.0.1', '100.64.0.1', '::1']) {
     t.is(subnetOf(host), null, host)
   }
+  t.is(subnetOf('2001:db8::1'), subnetOf('2001:0DB8:0:5::1'), 'notation does not matter')
+  t.is(subnetOf('::ffff:203.0.113.9'), subnetOf('203.0.113.9'))
+  for (const host of ['::ffff:10.0.0.1', 'fd00::1', 'fe80::1%lo']) t.is(subnetOf(host), null, host)
   t.is(subnetOf(''), null, 'unknown')
 })
 
