@@ -38,3 +38,18 @@ export class OtaError extends Error {
 export function isOtaError(error: unknown, code?: Code): error is OtaError {
   return error instanceof OtaError && (code === undefined || error.code === code)
 }
+
+/** The message of any thrown value. */
+export function errorMessage(error: unknown): string {
+  return error instanceof Error ? error.message : String(error)
+}
+
+/** The stack trace of any thrown value, or its message if it has none. */
+export function errorStack(error: unknown): string {
+  return (error instanceof Error ? error.stack : null) ?? errorMessage(error)
+}
+
+/** The `code` of a system, library or Upswell error; null if it has none. */
+export function errorCode(error: unknown): string | null {
+  return error instanceof Error && 'code' in error ? String(error.code) : null
+}

@@ -18,3 +18,25 @@ export class SerialQueue {
     await this.#tail
   }
 }
+
+/** Runs tasks with the same key one at a time, and tasks with different keys concurrently. */
+export class KeyedMutex {
+  readonly #entries = new Map<string, { readonly queue: SerialQueue; tasks: number }>()
+
+  async run<T>(key: string, task: () => Promise<T>): Promise<T> {
+    const entry = this.#entries.get(key) ?? { queue: new SerialQueue(), tasks: 0 }
+    this.#entries.set(key, entry)
+    entry.tasks += 1
+    try {
+      return await entry.queue.run(task)
+    } finally {
+      entry.tasks -= 1
+      if (entry.tasks === 0) this.#entries.delete(key)
+    }
+  }
+
+  /** Waits for the tasks queued so far. Never rejects. */
+  async idle(): Promise<void> {
+    await Promise.all([...this.#entries.values()].map(({ queue }) => queue.idle()))
+  }
+}

@@ -1,5 +1,5 @@
 import type { Code } from '../base/codes.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { errorCode, isOtaError, OtaError } from '../base/errors.ts'
 
 const couldNotWrite = 'the core store could not write'
 
@@ -24,7 +24,7 @@ const hints: Readonly<Partial<Record<Code, string>>> = {
  */
 export function translated(error: unknown, what: string): unknown {
   if (isOtaError(error) || !(error instanceof Error)) return error
-  const code = 'code' in error ? error.code : null
+  const code = errorCode(error)
   if (code === 'REQUEST_TIMEOUT') {
     return new OtaError('TIMEOUT', `${what}: no peer answered in time`, { cause: error })
   }

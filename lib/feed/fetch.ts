@@ -2,6 +2,7 @@ import type Hypercore from 'hypercore'
 import { assert } from '../base/assert.ts'
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
+import { noop } from '../base/noop.ts'
 import { SECOND } from '../base/units.ts'
 import { translated } from './failure.ts'
 import type { MakeRelief, Relief } from './mirror/relief.ts'
@@ -261,5 +262,3 @@ export class Fetch {
 function closedError(): OtaError {
   return new OtaError('INTERNAL', 'the core was closed while it was fetched')
 }
-
-function noop(): void {}

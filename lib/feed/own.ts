@@ -4,6 +4,8 @@ import { equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/byt
 import { OtaError } from '../base/errors.ts'
 import { feedBlockBytesMax } from '../base/limits.ts'
 import type { Clock, Disk } from '../base/ports.ts'
+import { SerialQueue } from '../base/queue.ts'
+import { sleep } from '../base/sleep.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import { atDoor } from './failure.ts'
 
@@ -28,7 +30,7 @@ export class OwnFeed {
   readonly #markFile: string
   readonly #core: Hypercore
   #mark: Mark | null = null
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(clock: Clock, disk: Disk, store: Corestore, own: { pair: KeyPair; folder: string }) {
     this.#clock = clock
@@ -51,7 +53,7 @@ export class OwnFeed {
   }
 
   async close(): Promise<void> {
-    await this.#turn
+    await this.#queue.idle()
     await this.#core.close()
   }
 
@@ -69,12 +71,12 @@ export class OwnFeed {
       if (behind) {
         await Promise.race([
           this.#core.update({ wait: true, force: true }),
-          this.#wait(lookEveryMs)
+          sleep(this.#clock, lookEveryMs)
         ])
       }
       if (answered >= options.peers && this.#core.length >= longest) return answered
       if (this.#clock.steadyMs() >= endMs) return answered
-      await this.#wait(lookEveryMs)
+      await sleep(this.#clock, lookEveryMs)
     }
   }
 
@@ -84,9 +86,7 @@ export class OwnFeed {
    * was, other than it was, or shorter than a connected peer's.
    */
   async append(block: Bytes): Promise<number> {
-    const mine = this.#turn.then(async () => await this.#appendNow(block))
-    this.#turn = mine.catch(() => undefined)
-    return await mine
+    return await this.#queue.run(() => this.#appendNow(block))
   }
 
   async #appendNow(block: Bytes): Promise<number> {
@@ -116,12 +116,6 @@ export class OwnFeed {
 
   #longestRemote(): number {
     return Math.max(0, ...this.#core.peers.map((peer) => peer.remoteLength))
-  }
-
-  async #wait(delayMs: number): Promise<void> {
-    await new Promise<void>((resolve) => {
-      this.#clock.after(delayMs, resolve)
-    })
   }
 }
 

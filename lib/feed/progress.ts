@@ -1,6 +1,7 @@
 import type { Clock } from '../base/ports.ts'
 import { SECOND } from '../base/units.ts'
 import type { Route } from '../artifact/route.ts'
+import { noop } from '../base/noop.ts'
 import type { Fetch, Need } from './fetch.ts'
 import { Pace } from './peers/pace.ts'
 
@@ -83,5 +84,3 @@ export class Gauge {
     }
   }
 }
-
-function noop(): void {}

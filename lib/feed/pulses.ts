@@ -1,5 +1,6 @@
 import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
+import { SerialQueue } from '../base/queue.ts'
 import { HOUR } from '../base/units.ts'
 import { alive, beat, type Look, type Pulse } from './pulse.ts'
 
@@ -16,7 +17,7 @@ export class Pulses {
   readonly #pulses = new Map<string, Pulse>()
   /** Silence as it stands in the files. */
   readonly #noted: Map<string, number>
-  #writing: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   private constructor(disk: Disk, folder: string, noted: ReadonlyMap<string, Pulse>) {
     this.#disk = disk
@@ -58,15 +59,13 @@ export class Pulses {
     for (const [name, { silentMs }] of this.#pulses) {
       if (silentMs !== (this.#noted.get(name) ?? 0)) await this.#write(name)
     }
-    await this.#writing
+    await this.#queue.idle()
   }
 
   /** One after the other, each with the newest word: an older note must not come last. */
   async #write(name: string): Promise<void> {
     this.#noted.set(name, this.#pulses.get(name)?.silentMs ?? 0)
-    const mine = this.#writing.then(async () => await this.#put(name))
-    this.#writing = mine.catch(noop)
-    await mine
+    await this.#queue.run(() => this.#put(name))
   }
 
   async #put(name: string): Promise<void> {
@@ -76,10 +75,6 @@ export class Pulses {
     await this.#disk.makeFolder(this.#folder)
     await this.#disk.writeDurable(file, fromText(`${JSON.stringify(pulse)}\n`))
   }
-}
-
-function noop(): void {
-  // Whoever asked for the write hears of it.
 }
 
 function parsePulse(text: string): Pulse | null {

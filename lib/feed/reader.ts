@@ -5,6 +5,7 @@ import { feedBlockBytesMax, feedJunkBlocksMax } from '../base/limits.ts'
 import type { Code } from '../base/codes.ts'
 import type { Clock } from '../base/ports.ts'
 import { inBackground } from '../base/life.ts'
+import { noop } from '../base/noop.ts'
 import { translated } from './failure.ts'
 
 export interface FeedAlarm {
@@ -219,5 +220,3 @@ export class FeedReader {
     }
   }
 }
-
-function noop(): void {}

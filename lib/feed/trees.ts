@@ -1,9 +1,11 @@
+import pLimit from 'p-limit'
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { openCoresMax } from '../base/limits.ts'
 import type { Clock, Dice, Disk, Log } from '../base/ports.ts'
 import type { Pack } from '../artifact/pack.ts'
 import type { TreeWork } from '../artifact/work.ts'
+import { KeyedMutex } from '../base/queue.ts'
 import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { storedBlocks } from './bundle/stored.ts'
 import { buildCore, clearHalfBuilt, type BuildTools } from './build.ts'
@@ -16,7 +18,6 @@ import { Presence } from './presence.ts'
 import { Gauge } from './progress.ts'
 import { makesWhole, type Seed } from './seeding.ts'
 import { checkRoom, Space } from './space.ts'
-import { Slots, Turns } from './turns.ts'
 import { Ways, type Failures, type LocalTree } from './ways/ways.ts'
 
 export interface FetchTreeOptions extends FetchCoreOptions {
@@ -65,8 +66,8 @@ export class TreeCores {
   readonly #fetches: Fetches
   /** Ways that gave wrong bytes, by tree core; forgotten with the release. */
   readonly #failures = new Map<string, Failures>()
-  readonly #turns = new Turns()
-  readonly #slots = new Slots(openCoresMax)
+  readonly #mutex = new KeyedMutex()
+  readonly #limit = pLimit(openCoresMax)
 
   constructor(
     ports: TreePorts,
@@ -104,7 +105,7 @@ export class TreeCores {
   /** Ends every fetch with `error`, and waits until nothing is under way. */
   async stop(error: OtaError): Promise<void> {
     this.#fetches.stop(error)
-    await this.#turns.over()
+    await this.#mutex.idle()
   }
 
   async isWhole(ref: CoreRef): Promise<boolean> {
@@ -114,16 +115,16 @@ export class TreeCores {
   }
 
   async build(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
-    await this.#turns.take(toHex(pack.core.key), async () => await this.#makeWhole(pack))
+    await this.#mutex.run(toHex(pack.core.key), async () => await this.#makeWhole(pack))
   }
 
   async fetch(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
     const { tree, patch } = artifact
     const deed = async (): Promise<void> => await this.#fetchNow(artifact, options)
     const alone = async (): Promise<void> =>
-      patch === null ? await deed() : await this.#turns.take(toHex(patch.key), deed)
+      patch === null ? await deed() : await this.#mutex.run(toHex(patch.key), deed)
     await unlessEnded(options.signal, async () => {
-      await this.#slots.take(async () => await this.#turns.take(toHex(tree.key), alone))
+      await this.#limit(async () => await this.#mutex.run(toHex(tree.key), alone))
     })
   }
 
@@ -133,8 +134,8 @@ export class TreeCores {
   }
 
   async #coreNow(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
-    await this.#slots.take(async () => {
-      await this.#turns.take(toHex(ref.key), async () => {
+    await this.#limit(async () => {
+      await this.#mutex.run(toHex(ref.key), async () => {
         if (await this.isWhole(ref)) return
         await checkRoom(this.#ports.disk, this.#folder, ref.bytes)
         const gauge = new Gauge(this.#ports.clock, options.onProgress)
@@ -155,7 +156,7 @@ export class TreeCores {
   }
 
   async rebuild(artifact: Artifact, folder: string): Promise<Rebuilt> {
-    return await this.#turns.take(toHex(artifact.tree.key), async () => {
+    return await this.#mutex.run(toHex(artifact.tree.key), async () => {
       if (await this.isWhole(artifact.tree)) return 'whole'
       if (!(await this.#carries(artifact.tree))) return 'sparse'
       const { platform, bytes } = artifact
@@ -189,7 +190,7 @@ export class TreeCores {
   }
 
   async drop(ref: CoreRef): Promise<void> {
-    await this.#turns.take(toHex(ref.key), async () => {
+    await this.#mutex.run(toHex(ref.key), async () => {
       this.#failures.delete(toHex(ref.key))
       await this.#presence.leave(ref.key)
       await atDoor('drop a core', async () => {

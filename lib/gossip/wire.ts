@@ -1,6 +1,6 @@
 import type { Connection } from 'hyperswarm'
 import { alloc, type Bytes } from '../base/bytes.ts'
-import type { Facts } from '../base/errors.ts'
+import { errorMessage, type Facts } from '../base/errors.ts'
 import { peersInMax } from '../base/limits.ts'
 import type { Clock, Dice, Log } from '../base/ports.ts'
 import { MINUTE, SECOND } from '../base/units.ts'
@@ -359,7 +359,7 @@ export class Wire extends Life {
 
   #failed(what: string): (error: unknown) => void {
     return (error) => {
-      const facts: Facts = { what, error: error instanceof Error ? error.message : String(error) }
+      const facts: Facts = { what, error: errorMessage(error) }
       if (!this.closing) this.#hub.log('gossip-swarm', facts)
     }
   }

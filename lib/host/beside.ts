@@ -1,4 +1,5 @@
 import { unreachable } from '../base/assert.ts'
+import { SerialQueue } from '../base/queue.ts'
 import type { Command } from '../cutover/commands.ts'
 import type { Event } from '../cutover/events.ts'
 import type { Rehearsal, RehearsalCommand } from './shadow/rehearsal.ts'
@@ -21,7 +22,7 @@ export class Beside {
   readonly #parts: BesideParts
   /** Rises with every end of a rehearsal: what began before it answers nobody any more. */
   #round = 0
-  #state: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(parts: BesideParts) {
     this.#parts = parts
@@ -33,10 +34,10 @@ export class Beside {
     switch (command.tag) {
       case 'migrate':
       case 'down':
-        await this.#inTurn(async () => this.#parts.emit(await state.perform(command)))
+        await this.#queue.run(async () => this.#parts.emit(await state.perform(command)))
         break
       case 'discard':
-        await this.#inTurn(async () => await discard(command.op))
+        await this.#queue.run(async () => await discard(command.op))
         break
       case 'end-shadow':
         this.#round++
@@ -62,11 +63,5 @@ export class Beside {
 
   #tell(event: Event, round: number): void {
     if (round === this.#round) this.#parts.emit(event)
-  }
-
-  async #inTurn(work: () => Promise<void>): Promise<void> {
-    const mine = this.#state.then(work)
-    this.#state = mine.catch(() => undefined)
-    await mine
   }
 }

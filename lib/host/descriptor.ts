@@ -1,5 +1,6 @@
 import { read } from 'node:fs'
 import { promisify } from 'node:util'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { alloc, concat, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { errnoOf } from './failure.ts'
@@ -48,7 +49,7 @@ async function readPart(fd: number): Promise<Bytes> {
           cause
         })
       }
-      await new Promise((resolve) => setTimeout(resolve, AGAIN_MS))
+      await sleep(AGAIN_MS)
     }
   }
 }

@@ -3,6 +3,7 @@ import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { alloc, compare, fromText, plain, type Bytes } from '../base/bytes.ts'
 import type { Disk, Stat } from '../base/ports.ts'
+import { KeyedMutex } from '../base/queue.ts'
 import { Cloner } from './clone.ts'
 import { errnoOf, onDisk } from './failure.ts'
 
@@ -18,7 +19,7 @@ const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
 export function realDisk({ links = true } = {}): Disk {
   const cloner = new Cloner({ links })
   /** Two replacements of one file share its temporary name, so they take turns. */
-  const turns = new Map<string, Promise<void>>()
+  const writes = new KeyedMutex()
 
   return {
     read: async (path) => await onDisk('read', path, async () => await absent(readWhole(path))),
@@ -32,15 +33,8 @@ export function realDisk({ links = true } = {}): Disk {
       }),
     readLink: async (path) => await onDisk('read the link', path, () => fs.readlink(path)),
     async writeDurable(path, bytes) {
-      const before = turns.get(path) ?? Promise.resolve()
-      const mine = inTurn(before, async () => {
+      await writes.run(path, async () => {
         await onDisk('write', path, async () => await replace(path, bytes))
-      })
-      // The next writer waits for the end of this one, not for its success.
-      const settled = mine.catch(() => undefined)
-      turns.set(path, settled)
-      await mine.finally(() => {
-        if (turns.get(path) === settled) turns.delete(path)
       })
     },
     create: async (path, bytes, mode) =>
@@ -67,11 +61,6 @@ export function realDisk({ links = true } = {}): Disk {
         return bavail * bsize
       })
   }
-}
-
-async function inTurn(before: Promise<void>, run: () => Promise<void>): Promise<void> {
-  await before
-  await run()
 }
 
 /** A missing file is a value. */

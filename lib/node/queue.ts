@@ -1,9 +1,12 @@
+import { noop } from '../base/noop.ts'
+import { SerialQueue } from '../base/queue.ts'
+
 /**
  * One deed at a time, in the order asked for. What a deed throws ends the queue and reaches
  * `failed`: a step that could not be journaled must not be followed by another.
  */
 export class Queue {
-  #last: Promise<void> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #closed = false
   #broken: { readonly error: unknown } | null = null
   readonly #failed: (error: unknown) => void
@@ -17,9 +20,7 @@ export class Queue {
    * with what ended the queue before.
    */
   async add<T>(deed: () => Promise<T>): Promise<T> {
-    const before = this.#last
-    const run = async (): Promise<T> => {
-      await before
+    return await this.#queue.run(async () => {
       if (this.#broken !== null) throw this.#broken.error
       try {
         return await deed()
@@ -27,32 +28,24 @@ export class Queue {
         this.#break(error)
         throw error
       }
-    }
-    const result = run()
-    this.#last = result.then(ignore, ignore)
-    return await result
+    })
   }
 
   /** The same for a deed nobody waits for. */
   push(deed: () => Promise<void>): void {
     if (this.#closed) return
     // `failed` has heard of it.
-    this.add(deed).catch(ignore)
+    this.add(deed).catch(noop)
   }
 
   /** Takes nothing new and waits for what is under way. */
   async close(): Promise<void> {
     this.#closed = true
-    await this.#last
+    await this.#queue.idle()
   }
 
   #break(error: unknown): void {
     this.#broken = { error }
     if (!this.#closed) this.#failed(error)
   }
-}
-
-/** The next deed waits for the end of this one, not for its success. */
-function ignore(): void {
-  // nothing follows from the result here: who asked for the deed has it
 }

@@ -1,5 +1,5 @@
 import type { Bytes } from '../base/bytes.ts'
-import { isOtaError, OtaError } from '../base/errors.ts'
+import { errorMessage, isOtaError, OtaError } from '../base/errors.ts'
 import { MINUTE } from '../base/units.ts'
 import { inBackground, Life } from '../base/life.ts'
 import { Authority } from '../authority/authority.ts'
@@ -269,7 +269,7 @@ export class Follower extends Life {
   }
 
   #notSeeding(release: string, error: unknown): void {
-    const text = error instanceof Error ? error.message : String(error)
+    const text = errorMessage(error)
     if (!this.closing) this.#machine.log('subscribe.not-seeding', { release, text })
     if (!isOtaError(error)) inBackground(error)
   }

@@ -1,5 +1,7 @@
+import { setTimeout as sleep } from 'node:timers/promises'
 import { OtaError } from '../base/errors.ts'
 import { inBackground } from '../base/life.ts'
+import { noop } from '../base/noop.ts'
 import { callDaemon, hearDaemon } from '../control/client.ts'
 import { socketPath } from '../host/launcher/socket-path.ts'
 import { Events } from './events.ts'
@@ -109,22 +111,10 @@ class Link implements NodeLink {
     while (!signal.aborted) {
       await hearDaemon(this.#socket, hearer, signal)
       tell(false)
-      await pause(signal)
+      // This timer keeps the process alive for callers that wait for events.
+      await sleep(againMs, undefined, { signal }).catch(noop)
     }
   }
-}
-
-/** Unlike the clock of a node it keeps the program alive: whoever iterates waits for more. */
-async function pause(signal: AbortSignal): Promise<void> {
-  if (signal.aborted) return
-  await new Promise<void>((resolve) => {
-    const timer = setTimeout(resolve, againMs)
-    const end = (): void => {
-      clearTimeout(timer)
-      resolve()
-    }
-    signal.addEventListener('abort', end, { once: true })
-  })
 }
 
 type Facts = ReadonlyMap<string, unknown>

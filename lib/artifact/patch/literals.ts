@@ -1,6 +1,7 @@
 import { constants, createBrotliDecompress, type BrotliDecompress } from 'node:zlib'
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { noop } from '../../base/noop.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
 import type { Desc } from './desc.ts'
@@ -134,5 +135,3 @@ const nothing = new Uint8Array(0)
 function broken(cause: unknown): OtaError {
   return new OtaError('PATCH_FAILED', 'a stream of the patch does not unpack', { cause })
 }
-
-function noop(): void {}

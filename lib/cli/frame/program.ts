@@ -1,5 +1,5 @@
 import { EXIT, type Code } from '../../base/codes.ts'
-import { OtaError, isOtaError } from '../../base/errors.ts'
+import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
 import { COMMON, parseFlags, type Flags, type FlagTable } from './flags.ts'
 import { hinted, placeTyped } from './hinted.ts'
 import { fitPage } from './page.ts'
@@ -277,17 +277,13 @@ function failed(out: Output, error: unknown): number {
   if (isOtaError(error)) {
     const { code, exit, message, hint, facts } = error
     out.end({ ok: false, code, exit, message, hint, data: facts })
-    if (out.options.verbose && error.cause !== undefined) out.detail(stackOf(error.cause))
-    if (out.options.verbose && code === 'INTERNAL') out.detail(stackOf(error))
+    if (out.options.verbose && error.cause !== undefined) out.detail(errorStack(error.cause))
+    if (out.options.verbose && code === 'INTERNAL') out.detail(errorStack(error))
     return exit
   }
-  const message = error instanceof Error ? error.message : String(error)
+  const message = errorMessage(error)
   const hint = 'this is a fault of ours: run it again with --verbose and send what it prints'
-  out.detail(stackOf(error))
+  out.detail(errorStack(error))
   out.end({ ok: false, code: 'INTERNAL', exit: EXIT.INTERNAL, message, hint, data: {} })
   return EXIT.INTERNAL
-}
-
-function stackOf(error: unknown): string {
-  return error instanceof Error ? (error.stack ?? error.message) : String(error)
 }

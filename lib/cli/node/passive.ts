@@ -1,5 +1,6 @@
 import { fromText, toText } from '../../base/bytes.ts'
 import type { Disk, Log } from '../../base/ports.ts'
+import { SerialQueue } from '../../base/queue.ts'
 import type { PassiveStore } from '../../gossip/door/passive.ts'
 
 /** Far above what 256 addresses need; a longer file is not ours. */
@@ -16,12 +17,12 @@ export async function passiveOf(disk: Disk, log: Log, path: string): Promise<Pas
     return null
   })
   const text = bytes === null || bytes.byteLength > bytesMax ? '' : toText(bytes)
-  let before = Promise.resolve()
+  const queue = new SerialQueue()
   return {
     kept: text.split('\n').filter((line) => line !== ''),
     keep: (peers) => {
       const content = fromText(peers.map((peer) => `${peer}\n`).join(''))
-      before = before.then(() => disk.writeDurable(path, content)).catch(failed)
+      queue.run(() => disk.writeDurable(path, content)).catch(failed)
     }
   }
 }

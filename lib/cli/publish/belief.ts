@@ -1,6 +1,7 @@
 import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../base/errors.ts'
 import { Authority } from '../../authority/authority.ts'
+import { noop } from '../../base/noop.ts'
 import { decodeStatement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { Desk } from '../../publish/desk.ts'
@@ -54,15 +55,11 @@ export async function openFor(desk: Desk, join: Join): Promise<Authority> {
   for (const folder of ['trusted', 'pending']) {
     await disk.makeFolder(`${places.home}/${folder}`, 0o700)
   }
-  return await Authority.open(disk, noLog, {
+  return await Authority.open(disk, noop, {
     folder: places.home,
     join: formatJoin(join.network, join.checkpoint),
     nowMs: () => clock.wallMs()
   })
-}
-
-function noLog(): void {
-  // a command speaks through its output; the daemon has the log
 }
 
 /** A request file, or the id of a statement this home holds. */

@@ -1,5 +1,6 @@
 import { connect, type Socket } from 'node:net'
 import { compare, equal } from '../../base/bytes.ts'
+import { errorMessage } from '../../base/errors.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
 import { HELLO_FEATURE } from '../../records/frames/hello.ts'
@@ -89,7 +90,7 @@ export class Data {
     try {
       await this.#listener.open(host ?? '0.0.0.0', port === 'any' ? 0 : port)
     } catch (error) {
-      const text = error instanceof Error ? error.message : String(error)
+      const text = errorMessage(error)
       this.#hub.log('gossip-data-port', { port, text })
     }
   }

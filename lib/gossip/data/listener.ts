@@ -1,5 +1,6 @@
 import { createServer, type Server, type Socket } from 'node:net'
 import { inBackground } from '../../base/life.ts'
+import { noop } from '../../base/noop.ts'
 
 /** Handshakes under way at one time; one more, and the oldest gives way. */
 const greetingMax = 32
@@ -56,7 +57,8 @@ export class Listener {
   }
 
   #accept(socket: Socket): void {
-    socket.on('error', ignore)
+    // A broken socket closes, and the peer falls back to the swarm connection.
+    socket.on('error', noop)
     if (!this.#ports.isPeer(socket.remoteAddress ?? '')) {
       socket.destroy()
       return
@@ -68,8 +70,4 @@ export class Listener {
     socket.once('close', over)
     this.#ports.greet(socket).finally(over).catch(inBackground)
   }
-}
-
-function ignore(): void {
-  // A socket that breaks is closed; who had dialled goes on over the swarm.
 }

@@ -1,6 +1,7 @@
 import type Hyperswarm from 'hyperswarm'
 import type { Connection } from 'hyperswarm'
 import { copy, type Bytes } from '../../base/bytes.ts'
+import { noop } from '../../base/noop.ts'
 import type { StaticPeer } from './address.ts'
 import { topicOf, type Meeting } from './shards.ts'
 import type { Door } from './swarm.ts'
@@ -54,6 +55,7 @@ export class GuestSwarm implements Door {
   }
 
   async resume(): Promise<void> {
+    // If leaving fails, the topic is left when its records expire.
     if (!this.#isClosed) this.#topics.meet(this.#meetings, noop)
   }
 
@@ -91,8 +93,4 @@ export class GuestSwarm implements Door {
     this.#swarm.off('connection', this.#onConnection)
     await this.#topics.leave()
   }
-}
-
-function noop(): void {
-  // A topic that cannot be left now is left when its records expire.
 }

@@ -3,6 +3,7 @@ import Hyperswarm, { type Connection } from 'hyperswarm'
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { peersOutMax } from '../../base/limits.ts'
+import { noop } from '../../base/noop.ts'
 import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import type { KeyPair } from '../../trust/keys.ts'
@@ -293,8 +294,4 @@ export class Swarm implements Door {
 
 function isLoopback(host: string | null): boolean {
   return host !== null && host.startsWith('127.')
-}
-
-function noop(): void {
-  // A timer that is not set yet, or an error that its owner has told already.
 }

@@ -1,5 +1,6 @@
 import type { Clock, Disk, Log } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
+import { SerialQueue } from '../../base/queue.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { SlotName } from '../../cutover/state.ts'
@@ -33,7 +34,7 @@ export class Teller {
   #closed = false
   /** Number of the newest command: what came before it answers nobody any more. */
   #newest = 0
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
   #stopWaiting: () => void = () => undefined
 
   constructor(clock: Clock, disk: Disk, log: Log, at: TellerParts) {
@@ -49,8 +50,7 @@ export class Teller {
     const number = ++this.#newest
     this.#stopWaiting()
     // One answer of the app looks like another: it is asked one thing at a time.
-    const told = this.#turn.then(async () => await this.#tell(command, number))
-    this.#turn = told.catch(() => undefined)
+    const told = this.#queue.run(async () => await this.#tell(command, number))
     const answer = async (): Promise<void> => {
       const reason = await told
       if (this.#closed || number !== this.#newest) return

@@ -1,5 +1,6 @@
 import { closeSync, mkdirSync, openSync } from 'node:fs'
 import { join } from 'node:path'
+import { errorCode } from '../../base/errors.ts'
 import { EDGES } from '../../cutover/edges/names.ts'
 import type { JournalDraft } from '../../records/journal-line.ts'
 
@@ -44,7 +45,7 @@ export class CrashPoint {
       closeSync(openSync(join(this.#run, `crashed-${edge}-${count}`), 'wx', 0o600))
       return true
     } catch (error) {
-      if (error instanceof Error && 'code' in error && error.code === 'EEXIST') return false
+      if (errorCode(error) === 'EEXIST') return false
       throw error
     }
   }

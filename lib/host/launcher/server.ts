@@ -1,5 +1,6 @@
 import { chmodSync, rmSync } from 'node:fs'
 import { createServer, type Server, type Socket } from 'node:net'
+import { errorCode } from '../../base/errors.ts'
 import type { LauncherEvent, LauncherNews } from './config.ts'
 import { onLines, sendLine } from './lines.ts'
 
@@ -85,7 +86,7 @@ export class ControlServer {
       const answer = await this.#verbs(verb, request)
       sendLine(socket, { id, ok: true, last: this.#last, ...answer })
     } catch (error) {
-      const errno = error instanceof Error && 'code' in error ? String(error.code) : 'INTERNAL'
+      const errno = errorCode(error) ?? 'INTERNAL'
       sendLine(socket, { id, ok: false, error: String(error), errno })
     }
   }

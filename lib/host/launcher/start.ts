@@ -1,5 +1,6 @@
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
+import { noop } from '../../base/noop.ts'
 import type { Passing, SpawnOrder } from './config.ts'
 import { filler, portVariables } from './ports.ts'
 
@@ -63,7 +64,7 @@ export function startProcess(options: StartOptions): Started {
     ]
   })
   // An app that ends mid-line says no more; its output is not worth an error.
-  for (const stream of [child.stdout, child.stderr]) stream?.on('data', output).on('error', ignore)
+  for (const stream of [child.stdout, child.stderr]) stream?.on('data', output).on('error', noop)
   const stream = child.stdio[firstSocket + sockets.length]
   return { child, stream: hasStream && stream instanceof Socket ? stream : null }
 }
@@ -76,7 +77,7 @@ export function leaveAlone(child: ChildProcess): void {
   for (const stream of [child.stdout, child.stderr]) {
     if (stream === null || stream.destroyed) continue
     const reader = spawn('cat', [], { detached: true, stdio: [stream, 'ignore', 'ignore'] })
-    reader.on('error', ignore).unref()
+    reader.on('error', noop).unref()
   }
   letGo(child)
   child.unref()
@@ -86,10 +87,6 @@ export function leaveAlone(child: ChildProcess): void {
 export function letGo(child: ChildProcess): void {
   child.stdout?.destroy()
   child.stderr?.destroy()
-}
-
-function ignore(): void {
-  return undefined
 }
 
 function descriptors(

@@ -1,4 +1,4 @@
-import { isOtaError } from '../../base/errors.ts'
+import { errorStack, isOtaError } from '../../base/errors.ts'
 import type { PackStep } from '../../artifact/patch/core.ts'
 import type { MakerWord, PatchOrder } from './order.ts'
 import { workOff } from './work.ts'
@@ -35,7 +35,7 @@ function sayStep(): (step: PackStep) => void {
 
 function failure(error: unknown): MakerWord {
   if (isOtaError(error)) return { tag: 'failed', code: error.code, message: error.message }
-  const message = error instanceof Error ? (error.stack ?? error.message) : String(error)
+  const message = errorStack(error)
   return { tag: 'failed', code: 'INTERNAL', message }
 }
 

@@ -2,7 +2,7 @@ import { constants, setPriority } from 'node:os'
 import { parentPort, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { copy, type Bytes } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { errorStack, isOtaError } from '../../base/errors.ts'
 import { packBytesHere } from '../../artifact/encoder.ts'
 import { packTree, type Pack } from '../../artifact/pack.ts'
 import { unpackPatch } from '../../artifact/unpack-patch.ts'
@@ -100,7 +100,7 @@ function faultOf(error: unknown): Fault {
     const { code, message, hint, facts } = error
     return { tag: 'ours', code, message, hint, facts }
   }
-  const text = error instanceof Error ? (error.stack ?? error.message) : String(error)
+  const text = errorStack(error)
   return { tag: 'broken', text }
 }
 

@@ -1,5 +1,6 @@
 import type { Pack } from '../../artifact/pack.ts'
 import type { PackStep } from '../../artifact/patch/core.ts'
+import { errorCode } from '../../base/errors.ts'
 import { makePatches } from '../../host/maker/make.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 import type { Desk } from '../desk.ts'
@@ -107,7 +108,7 @@ function isAlive(pid: number): boolean {
   try {
     return process.kill(pid, 0)
   } catch (error) {
-    return error instanceof Error && 'code' in error && error.code === 'EPERM'
+    return errorCode(error) === 'EPERM'
   }
 }
 

@@ -4,6 +4,7 @@ import type { Disk } from '../../base/ports.ts'
 import { encodeManifest, treeDigest } from '../../artifact/manifest.ts'
 import type { TreeAt } from '../../artifact/patch/make.ts'
 import { scanTree } from '../../artifact/scan.ts'
+import { noop } from '../../base/noop.ts'
 import type { Store } from '../../feed/store.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import type { Desk } from '../desk.ts'
@@ -97,7 +98,7 @@ class Shelf {
     const { clock, dice, disk, places } = this.#desk
     // Every command that needs no earlier tree is spared the loading of hypercore.
     const { Store: Opened } = await import('../../feed/store.ts')
-    const store = new Opened(clock, dice, noLog, { disk, folder: places.store })
+    const store = new Opened(clock, dice, noop, { disk, folder: places.store })
     try {
       await store.ready()
     } catch (error) {
@@ -109,8 +110,4 @@ class Shelf {
     this.#store = store
     return store
   }
-}
-
-function noLog(): void {
-  // a command speaks through its output
 }

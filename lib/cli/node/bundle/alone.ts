@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { noop } from '../../../base/noop.ts'
 import { takeLock } from '../../../host/files/lock.ts'
 import { EvidenceStore } from '../../../replica/evidence-store.ts'
 import { trackAuthority } from '../../../replica/replication.ts'
@@ -21,10 +22,10 @@ export async function onShelf<T>(
     const { realDisk } = await import('../../../host/disk.ts')
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
-    const ground = await readGround(home, config, noLog)
+    const ground = await readGround(home, config, noop)
     const { authority, clock, disk, pool } = ground
     own(trackAuthority(pool, authority))
-    const kept = await EvidenceStore.open(disk, noLog, {
+    const kept = await EvidenceStore.open(disk, noop, {
       path: join(home, 'evidence'),
       pool,
       nowMs: clock.wallMs()
@@ -43,8 +44,4 @@ export async function onShelf<T>(
   const [result] = results
   if (result === undefined) throw new Error('the deed was done')
   return result
-}
-
-function noLog(): void {
-  // a command speaks through its output; the daemon has the log
 }

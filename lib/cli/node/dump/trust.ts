@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../../base/errors.ts'
+import { noop } from '../../../base/noop.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import { callDaemon } from '../../../control/client.ts'
@@ -53,12 +54,8 @@ async function ofFiles(context: Context, disk: Disk): Promise<TrustDump> {
   const nowMs = Date.now()
   const hadDigest = (digest: Bytes): boolean => authority.hadDigest(digest)
   const kept = { path: `${home}/evidence`, pool, nowMs }
-  await EvidenceStore.open(readOnly(disk), noLog, kept)
+  await EvidenceStore.open(readOnly(disk), noop, kept)
   pool.setContext({ believed, hadDigest })
   const height = (channel: string) => authority.height(channel)
   return dumpOf({ source: 'files', believed, height, pool, feeds: null, nowMs })
-}
-
-function noLog(): void {
-  // a command speaks through its output; the daemon has the log
 }

@@ -1,6 +1,7 @@
 import { Authority } from '../../../authority/authority.ts'
 import { equal, isZero, toText, type Bytes } from '../../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
+import { noop } from '../../../base/noop.ts'
 import type { Disk } from '../../../base/ports.ts'
 import { decodeStatement } from '../../../records/authority/statement.ts'
 import { statementId } from '../../../trust/ids.ts'
@@ -24,7 +25,7 @@ export async function readBelief(
       hint: 'give the --home of this network, or leave --network away'
     })
   }
-  return await Authority.open(readOnly(disk), noLog, {
+  return await Authority.open(readOnly(disk), noop, {
     folder: home,
     join: told ?? { network, checkpoint: null },
     nowMs: () => 0
@@ -63,8 +64,4 @@ async function foundedJoin(disk: Disk, home: string): Promise<Join | null> {
     }
   }
   return null
-}
-
-function noLog(): void {
-  // a command speaks through its output; the daemon has the log
 }

@@ -1,6 +1,6 @@
 import { join } from 'node:path'
 import { toText } from '../../../base/bytes.ts'
-import { isOtaError } from '../../../base/errors.ts'
+import { errorMessage, isOtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 import { realDisk } from '../../../host/disk.ts'
 import { checkDaemon, layOwnHome } from '../../../host/own/foundation.ts'
@@ -79,7 +79,7 @@ export class OwnNetwork {
 
   #failed(error: unknown): void {
     if (this.#parts?.closing) return
-    const text = error instanceof Error ? error.message : String(error)
+    const text = errorMessage(error)
     this.#fault = text
     this.#log('own-network-failed', { code: isOtaError(error) ? error.code : null, text })
     // What is half open would hold its lock against the next start.

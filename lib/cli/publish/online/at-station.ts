@@ -1,11 +1,12 @@
 import type { Log } from '../../../base/ports.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import type { Context } from '../../frame/program.ts'
 import { amount } from '../../frame/text.ts'
 import type { Network } from './network.ts'
-import { Station, pause } from './station.ts'
+import { Station } from './station.ts'
 
 /** Whose station it is, and whom it reaches. */
 interface Post {
@@ -46,6 +47,6 @@ export async function askUntil(
   while (!wish.isHere() && desk.clock.steadyMs() < endMs) {
     signal.throwIfAborted()
     out.progress(wish.what, amount(station.wire?.peers().length ?? 0, 'peer'))
-    await pause(desk, SECOND / 4, signal)
+    await sleep(desk.clock, SECOND / 4, signal)
   }
 }

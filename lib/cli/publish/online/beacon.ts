@@ -1,5 +1,6 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
+import { sleep } from '../../../base/sleep.ts'
 import { MINUTE } from '../../../base/units.ts'
 import type { Kept } from '../../../crowd/acts/types.ts'
 import { highestSeq, signBeacon } from '../../../publish/acts/sign.ts'
@@ -9,7 +10,6 @@ import { decodeEvidence } from '../../../records/evidence/envelope.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import { hasKey } from '../../../trust/belief/quorum.ts'
-import { pause } from './station.ts'
 
 /** Nodes call a beacon stale after an hour: six are missed by then. */
 export const beaconEveryMs = 10 * MINUTE
@@ -50,7 +50,7 @@ export async function runBeacon(
     await ports.say(evidence)
     ports.told(evidence)
     const share = 1 - SPREAD + 2 * SPREAD * desk.dice.next()
-    await pause(desk, everyMs * share, signal)
+    await sleep(desk.clock, everyMs * share, signal)
   }
 }
 

@@ -2,6 +2,7 @@ import { equal, isZero, toHex, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { SECOND, MINUTE } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
 import { normaliseEntries } from '../../../records/authority/entries.ts'
 import { encodeStatement, type Entry } from '../../../records/authority/statement.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
@@ -34,7 +35,7 @@ import { tallyData } from '../tally-data.ts'
 import { atStation } from './at-station.ts'
 import { buildPatches, buildSourceCore, buildTree, copiesOf, dropOld } from './cores.ts'
 import { networkOf } from './network.ts'
-import { pause, waitUntil, type Station } from './station.ts'
+import { waitUntil, type Station } from './station.ts'
 
 const LAST_LOOK_MS = 10 * SECOND
 const WAIT_MS = 10 * MINUTE
@@ -67,7 +68,7 @@ export async function commitDraft(context: Context, desk: Desk, commit: Commit):
   // A first trust is for nobody yet but who signed it.
   if (!context.yes && !isFirst) {
     context.out.note(`committing ${nameOf(draft)} in 10 s, Ctrl-C stops it`)
-    await pause(desk, LAST_LOOK_MS, context.signal)
+    await sleep(desk.clock, LAST_LOOK_MS, context.signal)
     context.signal.throwIfAborted()
   }
   const authority = isFirst ? await foundHere(desk, draft) : await needAuthority(desk)

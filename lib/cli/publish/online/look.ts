@@ -1,6 +1,8 @@
 import { toHex } from '../../../base/bytes.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { noop } from '../../../base/noop.ts'
+import { sleep } from '../../../base/sleep.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import type { Against } from '../../../publish/drafts/control.ts'
@@ -9,7 +11,7 @@ import type { Context } from '../../frame/program.ts'
 import { amount } from '../../frame/text.ts'
 import { atStation } from './at-station.ts'
 import { networkOf } from './network.ts'
-import { openKept, pause, type Station } from './station.ts'
+import { openKept, type Station } from './station.ts'
 
 /** How long one look waits for peers and their evidence. */
 const LOOK_MS = 10 * SECOND
@@ -20,7 +22,7 @@ const ASKED_OFTEN = 12
 /** What keys said alone, as this home keeps it; nobody is asked. */
 export async function keptEvidence(desk: Desk, authority: Authority): Promise<Pool> {
   const pool = new Pool(authority.believed)
-  await openKept(desk, pool, noLog)
+  await openKept(desk, pool, noop)
   return pool
 }
 
@@ -64,7 +66,7 @@ export async function firstLook(context: Context, desk: Desk, station: Station):
   while (!context.signal.aborted && desk.clock.steadyMs() < endMs) {
     if (station.wire?.settled(startMs) === true) return
     context.out.progress('asking peers', amount(station.wire?.peers().length ?? 0, 'peer'))
-    await pause(desk, AGAIN_MS / 4, context.signal)
+    await sleep(desk.clock, AGAIN_MS / 4, context.signal)
   }
 }
 
@@ -94,7 +96,7 @@ async function wholeLook(
     // Peers answer a few such questions at once, and then one in ten seconds.
     if (tick % (tick < ASKED_OFTEN ? 2 : 10) === 0) wire?.walk()
     context.out.progress('counting', amount(heard, 'node'))
-    await pause(desk, AGAIN_MS, context.signal)
+    await sleep(desk.clock, AGAIN_MS, context.signal)
   }
 }
 
@@ -105,8 +107,4 @@ export function againstOf(pool: Pool, release: KnownRelease, nowMs: number): Aga
     (_, index) => pool.attestations(hex, index, nowMs).conflicts
   )
   return { brakes: pool.brakes(hex, nowMs).live, disputes }
-}
-
-function noLog(): void {
-  // a command speaks through its output; what could not be read comes from peers again
 }

@@ -3,6 +3,7 @@ import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Log } from '../../../base/ports.ts'
 import { Life, inBackground } from '../../../base/life.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import type { Offer } from '../../../crowd/ports.ts'
 import { Store } from '../../../feed/store.ts'
@@ -186,20 +187,6 @@ export async function waitUntil(
   while (!done()) {
     options.signal.throwIfAborted()
     if (desk.clock.steadyMs() >= endMs) throw options.late()
-    await pause(desk, 500, options.signal)
+    await sleep(desk.clock, 500, options.signal)
   }
-}
-
-/** `delayMs`, or less when the signal comes. */
-export async function pause(desk: Desk, delayMs: number, signal: AbortSignal): Promise<void> {
-  await new Promise<void>((resolve) => {
-    const end = (): void => {
-      cancel()
-      signal.removeEventListener('abort', end)
-      resolve()
-    }
-    const cancel = desk.clock.after(delayMs, end)
-    signal.addEventListener('abort', end, { once: true })
-    if (signal.aborted) end()
-  })
 }

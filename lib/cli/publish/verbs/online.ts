@@ -2,6 +2,7 @@ import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { KIB, SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { formatJoin, parseJoin } from '../../../trust/join.ts'
@@ -23,7 +24,7 @@ import {
 import { askUntil, atStation } from '../online/at-station.ts'
 import { KeptMirror } from '../online/kept-mirror.ts'
 import { networkOf } from '../online/network.ts'
-import { pause, type Station } from '../online/station.ts'
+import type { Station } from '../online/station.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
@@ -169,6 +170,6 @@ async function watchPeers(
       await station.keepCensus()
     }
     await mirror?.look()
-    await pause(desk, LOOK_MS, context.signal)
+    await sleep(desk.clock, LOOK_MS, context.signal)
   }
 }

@@ -2,6 +2,7 @@ import { equal, toHex } from '../../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../../base/errors.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
+import { sleep } from '../../../base/sleep.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import { draftControl } from '../../../publish/drafts/control.ts'
 import { nameOf, readAnswers, requestOf, type Draft } from '../../../publish/papers/request.ts'
@@ -14,7 +15,6 @@ import { atStation } from '../online/at-station.ts'
 import { firstLook } from '../online/look.ts'
 import { networkOf } from '../online/network.ts'
 import { Sight, type Row } from '../online/sight.ts'
-import { pause } from '../online/station.ts'
 import { abortCommand, dataOf, haltWords, linesOf, wordData, wordLine } from './watch-words.ts'
 
 const AGAIN_MS = SECOND
@@ -45,7 +45,7 @@ export async function watch(context: Context): Promise<Outcome> {
         asked.add(toHex(row.release.id))
         await offerAbort(context, desk, authority, row)
       }
-      await pause(desk, AGAIN_MS, signal)
+      await sleep(desk.clock, AGAIN_MS, signal)
     } while (!signal.aborted)
     return {}
   })

@@ -1,6 +1,7 @@
 import { open, readFile, rename, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Log } from '../../../base/ports.ts'
+import { SerialQueue } from '../../../base/queue.ts'
 import type { SpawnOrder } from '../config.ts'
 import { endingOf, fieldsOf, orderOf, type Request } from '../asked/orders.ts'
 import { readPointer } from '../own/papers.ts'
@@ -39,7 +40,7 @@ export class StandIn {
   #missed = 0
   #timer: NodeJS.Timeout | null = null
   #written = ''
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(parts: StandInParts) {
     this.#at = parts
@@ -104,7 +105,7 @@ export class StandIn {
   }
 
   #write(deed: () => Promise<void>): void {
-    this.#turn = this.#turn.then(deed).catch((error: unknown) => {
+    this.#queue.run(deed).catch((error: unknown) => {
       // Without it a daemon has to come, as ever.
       if (!isSystemError(error)) throw error
     })

@@ -8,6 +8,7 @@ import {
   writeSync
 } from 'node:fs'
 import { join } from 'node:path'
+import { errorCode } from '../../../base/errors.ts'
 import { readablePointer, type Pointer } from '../../../records/pointer.ts'
 
 /** What `current` of the daemon's own network names; null: nothing, or nothing that can be read. */
@@ -45,7 +46,7 @@ function readOrNull(path: string): Buffer | null {
   try {
     return readFileSync(path)
   } catch (error) {
-    if (error instanceof Error && 'code' in error) return null
+    if (errorCode(error) !== null) return null
     throw error
   }
 }
