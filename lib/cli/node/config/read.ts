@@ -1,7 +1,9 @@
+import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { OtaError } from '../../../base/errors.ts'
 import { showHidden } from '../../../base/typed.ts'
 import { suggest } from '../../frame/suggest.ts'
+import { readEnvFile } from './env-file.ts'
 import { isTable, merge, readEnv, readFiles, type Layer, type Source } from './layers.ts'
 import { lineOf, linesOf } from './lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
@@ -78,7 +80,24 @@ export async function judgeConfig(from: ConfigFrom): Promise<Judged> {
     for (const issue of result.issues) faults.push(faultOf(issue, { origins, sources: all }))
   }
   if (faults.length > 0 || !result.success) return { found: null, faults }
-  return { found: { config: result.output, origins }, faults: [] }
+  return await withEnvFile({ config: result.output, origins }, dirname(from.file))
+}
+
+/** Merges `app.envFile`, resolved against `folder`, over `app.env`. */
+async function withEnvFile(found: Configured, folder: string): Promise<Judged> {
+  const { app } = found.config
+  if (app.envFile === null) return { found, faults: [] }
+  const origin = resolve(folder, app.envFile)
+  const { env, errors } = await readEnvFile(origin)
+  const faults = errors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
+  if (faults.length > 0) return { found: null, faults }
+  const config = { ...found.config, app: { ...app, env: { ...app.env, ...env } } }
+  const inline = originOf('app.env', found.origins)
+  const origins = new Map(found.origins).set(
+    'app.env',
+    inline === null ? origin : `${inline}, ${origin}`
+  )
+  return { found: { config, origins }, faults }
 }
 
 /** `swarm.port (/etc/x.toml:12): what is wrong`. */
@@ -95,7 +114,9 @@ function faultOf(
   const origin = originOf(key, given.origins) ?? 'configuration'
   const source = given.sources.findLast((one) => one.origin === origin)
   const line = source === undefined ? null : lineOf(linesOf(source.text), key)
-  return { key, origin, line, text: issueText(issue) }
+  const text = issueText(issue)
+  const isSecret = key === 'app.env' || key.startsWith('app.env.')
+  return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
 }
 
 /** Types as the parser names them, for people. */

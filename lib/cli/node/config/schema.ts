@@ -45,6 +45,8 @@ const app = v.strictObject({
   // Whom the app runs as, as NAME or UID:GID; needs a launcher that runs as root.
   user: orNull(word),
   env: v.optional(environment, {}),
+  // NAME=value lines, merged into `env` when the configuration is read.
+  envFile: orNull(word),
   listen: v.optional(v.array(listenText), []),
   // Addresses that the launcher may hold at all, as HOST:PORT; unset: any a release names.
   addresses: orNull(v.array(v.string())),

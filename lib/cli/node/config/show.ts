@@ -11,7 +11,7 @@ export async function show(context: Context): Promise<Outcome> {
   const { file, named } = configFileOf(context)
   const from = { file, named, env: context.terminal.env, flags: {} }
   const { config: values, origins } = await readConfig(from)
-  for (const [key, value] of flat(values)) {
+  for (const [key, value] of flat(masked(values))) {
     const origin = originOf(key, origins) ?? 'default'
     const text = key === 'policy.windows' ? windowsText(values) : JSON.stringify(value, shown)
     const said = isDuration(key) && typeof value === 'number' ? ` = ${formatDuration(value)}` : ''
@@ -22,6 +22,12 @@ export async function show(context: Context): Promise<Outcome> {
     )
   }
   return { data: {} }
+}
+
+/** Any variable may be a secret, so only the names are shown. */
+function masked(config: NodeConfig): NodeConfig {
+  const env = Object.fromEntries(Object.keys(config.app.env).map((name) => [name, '***']))
+  return { ...config, app: { ...config.app, env } }
 }
 
 /** People show each other what this prints: a password in an address stays out of it. */
