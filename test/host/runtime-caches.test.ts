@@ -41,7 +41,7 @@ test('verification empties the caches of a running app and keeps their folders',
   const { tree, expected, has } = await release(t)
   await caches.verify(tree, expected)
   t.alike(added.filter(has), [])
-  t.ok(added.every((path) => has(dirname(path))))
+  t.alike(added.map(dirname).filter(has), ['node_modules/.cache/babel', '.next/cache/images'])
 })
 
 test('a cache file that is older than the process fails verification', async (t) => {

@@ -55,6 +55,8 @@ export class RuntimeCaches {
         await walkState(cache, async ({ path, at, stats }) => {
           if (!stats.isDirectory()) await remove(join(cache, path), at)
         })
+        // Python recreates it on demand, and patches apply only to an exact tree.
+        if (cache.endsWith('/__pycache__')) await this.#disk.remove(cache)
       } else await remove(cache)
     }
     this.#report(removed)
