@@ -28,8 +28,10 @@ export class Cluster {
   readonly nodes: ClusterNode[] = []
   readonly shell: Shell
   readonly #network: readonly string[]
+  readonly #packFlags: readonly string[]
 
-  constructor(shell: Shell, bootstrap: string) {
+  constructor(shell: Shell, bootstrap: string, packFlags: readonly string[]) {
+    this.#packFlags = packFlags
     this.shell = shell
     this.#network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
   }
@@ -53,7 +55,7 @@ export class Cluster {
   /** Publishes a folder; returns the release id. */
   async release(tree: string, label: string, ...flags: readonly string[]): Promise<string> {
     const pack = `${label}.pack`
-    await this.shell.run('ota-publish', 'pack', tree, '-o', pack)
+    await this.shell.run('ota-publish', 'pack', tree, ...this.#packFlags, '-o', pack)
     const propose = ['propose', pack, '--kind', 'code', '--plan', 'plan.json', '--nodes', '3']
     return String((await this.#publish(label, [...propose, ...flags]))['release'])
   }

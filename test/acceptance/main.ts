@@ -26,6 +26,8 @@ const { values: flags } = readFlags({
     scenario: { type: 'string', default: Object.keys(services).join() },
     user: { type: 'string', default: isRoot ? 'root,ordinary' : 'ordinary' },
     tarball: { type: 'string' },
+    bin: { type: 'string' },
+    'no-patches': { type: 'boolean', default: false },
     ...matrixFlags
   }
 })
@@ -43,6 +45,7 @@ const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).j
 let installed: Promise<string> | undefined
 
 async function install(root: string): Promise<string> {
+  if (flags.bin !== undefined) return resolve(flags.bin)
   const tarball = flags.tarball ?? (await packTarball(join(root, 'package')))
   return await installInProject(join(root, 'install'), [resolve(tarball)])
 }
@@ -58,7 +61,7 @@ async function runService(
   const shell = new Shell({ folder, bin, account, signal })
   try {
     const service = await create(shell)
-    const cluster = new Cluster(shell, bootstrap)
+    const cluster = new Cluster(shell, bootstrap, flags['no-patches'] ? ['--no-patches'] : [])
     await cluster.start(user === 'root' ? unprivileged : null)
     await new Scenario({ cluster, service, appUid: uid, log }).run()
   } finally {

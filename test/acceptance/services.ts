@@ -6,6 +6,7 @@ import { installInProject } from '../install/package.ts'
 import type { Shell } from '../install/shell.ts'
 import { httpClient, redisClient, type Client } from './clients.ts'
 import { freePort } from './ports.ts'
+import { prune } from './prune.ts'
 
 /** A service under test. Its health probe must fail while the file `$FAULT_FILE` exists. */
 export interface Service {
@@ -31,6 +32,7 @@ async function copyFixture(name: string, folder: string, dependency?: string): P
   if (dependency === undefined) return
   const flags = ['--omit=optional', '--ignore-scripts', '--prefer-offline']
   await installInProject(folder, [dependency, ...flags])
+  await prune(join(folder, 'node_modules'))
 }
 
 async function requireProgram(name: string): Promise<string> {

@@ -1,8 +1,9 @@
 import { execFile } from 'node:child_process'
-import { cp, mkdir, readdir, rm, writeFile } from 'node:fs/promises'
+import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { promisify } from 'node:util'
 import type { Shipped } from '../../demo/releases.ts'
+import { prune } from '../prune.ts'
 
 /** What the packager of Verdaccio adds to it: a start, a check, a migration. */
 const added = join(process.cwd(), 'fixtures', 'acceptance', 'verdaccio')
@@ -58,15 +59,6 @@ export async function layVersion(root: string, { version, schema }: Version): Pr
     JSON.stringify(makeOtaJson(version, schema, 'shadow'), null, 2)
   )
   return { label: version, folder }
-}
-
-/** Takes away what no program reads when it runs: maps, types, texts. It is a third of the tree. */
-async function prune(modules: string): Promise<void> {
-  const entries = await readdir(modules, { recursive: true, withFileTypes: true })
-  const idle = /\.(map|[cm]?ts|flow|md|markdown)$/i
-  for (const entry of entries) {
-    if (entry.isFile() && idle.test(entry.name)) await rm(join(entry.parentPath, entry.name))
-  }
 }
 
 /** The same program, released again by people who want no rehearsal: it has to be taken back. */
