@@ -1,6 +1,7 @@
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
-import { delimiter, join } from 'node:path'
+import { delimiter } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import test from 'brittle'
 import { packBytesHere } from '../../lib/artifact/encoder.ts'
 import { encodeCorpus, type Encoded } from '../tools/encoder.ts'
@@ -16,7 +17,7 @@ test('S109 this Node encodes as every other did: its nodes can make cores whole'
 })
 
 test('S109 other Nodes encode the same', { skip: others.length === 0 }, (t) => {
-  const here = join(import.meta.dirname, '../tools/encoder-here.js')
+  const here = fileURLToPath(new URL('../tools/encoder-here.js', import.meta.url))
   for (const node of others) {
     const found = JSON.parse(execFileSync(node, [here], { encoding: 'utf8' })) as Encoded
     const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()

@@ -1,6 +1,6 @@
 import test, { type TestContext } from 'brittle'
 import { fork, type ChildProcess } from 'node:child_process'
-import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { disk } from './trees.ts'
 import { writeLargeTree } from '../bench/large/tree.ts'
 import type { Done, Job } from '../bench/large/worker.ts'
@@ -12,7 +12,7 @@ const nodeBytesMax = 250e6
 const growthMax = 110e6
 
 function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<Done> } {
-  const worker = join(import.meta.dirname, '..', 'bench', 'large', 'worker.js')
+  const worker = fileURLToPath(new URL('../bench/large/worker.js', import.meta.url))
   const child = fork(worker, [], {
     serialization: 'advanced',
     // as a launcher starts a daemon

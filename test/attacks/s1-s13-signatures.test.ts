@@ -137,7 +137,7 @@ test('S6 a signer whom the current trust lacks counts for no permission', async 
   t.is(told(await node.take(signed(bare, [3]))), 'admitted', 'the new ones sign the same statement')
 })
 
-test('S7 a signature made for another type does not verify (A6)', async (t) => {
+test('S7 a signature made for another type does not verify', async (t) => {
   const id = network.id
   const all: Statement[] = [
     signTrust(id, makeTrust({ version: 2 }), []),
@@ -170,7 +170,7 @@ test('S8 a statement of another network is refused before any signature is tried
   t.is(told(await node.take(zeros)), 'refused WRONG_NETWORK')
 })
 
-test('S9 no prefix and no flipped bit of a statement is admitted (A6)', async (t) => {
+test('S9 no prefix and no flipped bit of a statement is admitted', async (t) => {
   const bytes = wire(sorted(release))
   const signaturesAt = bytes.byteLength - 2 * 98
   const codes = new Map<string, number>()
@@ -251,7 +251,7 @@ test('S12 a malleable signature never counts, a key off the curve spoils its tru
   }
 })
 
-test('S13 more signatures than could count are refused before one is tried (A6)', async (t) => {
+test('S13 more signatures than could count are refused before one is tried', async (t) => {
   const node = await nodeOf(network)
   const many = Array.from({ length: 7 }, (_, n) => entryOf(bare, 100 + n))
   t.is(told(await node.take({ ...bare, entries: many })), 'refused OVER_LIMIT')

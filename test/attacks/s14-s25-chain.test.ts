@@ -41,7 +41,7 @@ function versionOf({ authority }: TestNode): number {
   return authority.believed.trust?.body.version ?? 0
 }
 
-test('S14 a trust signed by the old or the new roots alone is not followed (R4)', async (t) => {
+test('S14 a trust signed by the old or the new roots alone is not followed', async (t) => {
   const next = trustOf(2, [11, 12, 13])
   const node = await nodeOf(network)
   const byOld = await node.take(signTrust(network.id, next, [1, 2]))

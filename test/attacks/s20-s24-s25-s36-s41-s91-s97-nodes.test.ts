@@ -163,7 +163,7 @@ const oldest = release(1)
 const middle = release(3)
 const newest = release(5)
 
-test('S41 what lies below the installed release is installed by nobody’s leave (A1)', async (t) => {
+test('S41 what lies below the installed release is installed by nobody’s leave', async (t) => {
   const it = await box(t, middle)
   await it.take(newest)
   await it.run(HOUR)

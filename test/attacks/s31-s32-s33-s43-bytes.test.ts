@@ -176,7 +176,7 @@ test('S33 more entries or bytes than signed, and a million of them, are refused'
   )
 })
 
-test('S33 a staged folder with an extra, missing or other file is refused (A5)', async (t) => {
+test('S33 a staged folder with an extra, missing or other file is refused', async (t) => {
   const top = await t.tmp()
   const packed = await packFolder(await writeTree(`${top}/from`, { a: 'one', 'd/b': 'two' }))
   const extra: Disk = {
@@ -223,7 +223,7 @@ test('S33 the publisher refuses fifos, set-id files and twins by path', async (t
   t.is(await codeOf(packTree(disk, `${top}/none`)), 'BAD_TREE', 'an empty folder is no tree')
 })
 
-test('S43 a release with the tree core of another moment is refused (N1 N3)', async (t) => {
+test('S43 a release with the tree core of another moment is refused', async (t) => {
   const top = await t.tmp()
   const one = await packFolder(await writeTree(`${top}/one`, { a: 'one' }))
   const two = await packFolder(await writeTree(`${top}/two`, { a: 'two' }))

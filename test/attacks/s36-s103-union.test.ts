@@ -80,7 +80,7 @@ test('S36 signatures over many carriers unite, and one event says so', async (t)
   }
 })
 
-test('S41 order is the pair of epoch and seq, whatever the label says (A1)', (t) => {
+test('S41 order is the pair of epoch and seq, whatever the label says', (t) => {
   const one = (epoch: number, seq: number): Release => makeRelease(network.id, { epoch, seq })
   t.ok(compareOrder(one(2, 1), one(1, 2 ** 32 - 1)) > 0)
   t.ok(compareOrder(one(1, 2), one(1, 3)) < 0)

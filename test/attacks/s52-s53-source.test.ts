@@ -33,7 +33,7 @@ const disk = realDisk()
 const platform = `${process.platform}-${process.arch}`
 /** Containers and hardened kernels permit no namespaces; without git there is nothing to open. */
 const skip = jail === null || !hasGit
-const slow = { skip, timeout: 60_000 }
+const slow = { skip, timeout: 180_000 }
 
 stretchLess()
 

@@ -36,7 +36,7 @@ const other = (n: number, it: Partial<Parameters<typeof attest>[0]> = {}): Evide
   by(n, { treeDigest: idOf(5), ...it })
 const read = (pool: Pool, index = 0, atMs = nowMs) => pool.attestations(hex, index, atMs)
 
-test('S54 five keys of one organisation count once, two organisations count two (R2)', (t) => {
+test('S54 five keys of one organisation count once, two organisations count two', (t) => {
   const pool = new Pool(believed)
   t.alike(read(pool), { organisations: [], builders: [], conflicts: [] })
   for (const n of [11, 12, 13, 14, 15]) {
@@ -51,7 +51,7 @@ test('S54 five keys of one organisation count once, two organisations count two 
   t.is(pool.sets()[0]!.count, 6)
 })
 
-test('S55 another tree is a conflict, though the number is reached (R3)', (t) => {
+test('S55 another tree is a conflict, though the number is reached', (t) => {
   const pool = new Pool(believed)
   for (const n of [11, 16]) pool.offer(by(n).wire, nowMs)
   t.is(pool.offer(other(17).wire, nowMs).answer, 'accepted')

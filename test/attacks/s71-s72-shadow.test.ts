@@ -17,7 +17,7 @@ test(
   full,
   async (t) => {
     const room = await ShadowRoom.open(await t.tmp())
-    const old = { PHONE_KIND: 'named', PHONE_TARGET: 'updates.example.org' }
+    const old = { PHONE_KIND: 'named', PHONE_TARGET: 'updates.example.test' }
     await room.install('old', { from: 'phoning', local: { env: old } })
     const from = await room.live('old', {})
     const first = await room.shadow('old')
@@ -25,17 +25,17 @@ test(
     await room.install('same', { from: 'phoning', local: { env: old } })
     const same = await room.shadow('same', { from })
     t.alike(same.event, { tag: 'shadowed', op: 2, shadow: 'pass', phoneHome: 'pass' })
-    const other = { PHONE_KIND: 'named', PHONE_TARGET: 'collector.example.net' }
+    const other = { PHONE_KIND: 'named', PHONE_TARGET: 'collector.other.test' }
     await room.install('other', { from: 'phoning', local: { env: other } })
     const found = await room.shadow('other', { from })
     t.alike(found.event, { tag: 'failed', op: 3, reason: 'phone-home' })
     t.is(codeOf('phone-home'), 'EGRESS')
     t.alike(found.report?.unexpected.map(showDestination), [
-      'dns collector.example.net',
-      'tcp collector.example.net:443'
+      'dns collector.other.test',
+      'tcp collector.other.test:443'
     ])
     const lines = found.report === null ? [] : showShadowReport(found.report)
-    t.ok(lines.includes('undeclared: tcp collector.example.net:443'), 'people are told')
+    t.ok(lines.includes('undeclared: tcp collector.other.test:443'), 'people are told')
   }
 )
 

@@ -6,7 +6,7 @@ import { skip, two } from '../host/state-lab.ts'
 import { failed, migrated, ready } from '../host/state-moves.ts'
 
 test(
-  'S73 a migration that throws, hangs or says nothing leaves all as it was (G3)',
+  'S73 a migration that throws, hangs or says nothing leaves all as it was',
   { skip },
   async (t) => {
     for (const hook of ['throws', 'silent', 'other-schema']) {

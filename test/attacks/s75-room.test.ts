@@ -7,6 +7,7 @@ import { Home } from '../../lib/host/files/home.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { JournalFile } from '../../lib/host/files/journal-file.ts'
 import { Lab, one, skip, two } from '../host/state-lab.ts'
+import { skipTest } from '../tools/skip.ts'
 
 /** A home on a disk of its own; null where none can be mounted. */
 async function onDisk(t: TestContext, options: string): Promise<string | null> {
@@ -16,7 +17,7 @@ async function onDisk(t: TestContext, options: string): Promise<string | null> {
     const how = `${options},mode=700`
     execFileSync('mount', ['-t', 'tmpfs', '-o', how, 'tmpfs', folder], { stdio: 'ignore' })
   } catch {
-    t.comment('skipped: no file system can be mounted here')
+    skipTest(t, 'no file system can be mounted here')
     return null
   }
   t.teardown(() => execFileSync('umount', ['-l', folder]))
@@ -119,7 +120,7 @@ test(
 
 test('state is given to the app and sealed without following what it holds', async (t) => {
   if (process.getuid?.() !== 0) {
-    t.comment('skipped: only root gives files away')
+    skipTest(t, 'only root gives files away')
     return
   }
   const folder = await t.tmp()

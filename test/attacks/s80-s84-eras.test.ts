@@ -65,7 +65,7 @@ async function codeOf(fn: () => unknown): Promise<string> {
   return 'accepted'
 }
 
-test('S81: any order and any repetition of the words gives one list (M8)', async (t) => {
+test('S81: any order and any repetition of the words gives one list', async (t) => {
   const other = say({ name: 'wire-3', bit: 1 })
   const sooner = say({ ...date, name: 'wire-3', bit: 1, seq: 2, at: atMs - HOUR })
   const moved = say({ ...date, seq: 3, at: atMs + DAY })
@@ -96,7 +96,7 @@ test('S81: an older list replayed to a node that knew more begins nothing', asyn
   t.is(phaseOf(replayed), 'lapsed')
 })
 
-test('a word with k − 1 signatures is none, whatever its number (M8)', async (t) => {
+test('a word with k − 1 signatures is none, whatever its number', async (t) => {
   const plans = await plansOf(announced, dated, say({ action: 'cancel', seq: 9 }, [1]))
   t.alike([plans[0]?.seq, plans[0]?.stand], [2, 'dated'])
 })
@@ -109,7 +109,7 @@ test('two words with one number: neither counts until a higher one', async (t) =
   t.is(phaseOf(look(ended, { nowMs: atMs })), 'active')
 })
 
-test('S82: dates too soon, too late to be moved, or beyond the trust (N2 B4)', async (t) => {
+test('S82: dates too soon, too late to be moved, or beyond the trust', async (t) => {
   const node = await nodeOf(network)
   const { authority } = node
   const readiness = readinessOf({ bit: 0, ...usualTerms }, { now: [], hours: [], nodes: 0 })
@@ -169,14 +169,14 @@ test('a trust that would leave an era without its quorum names it', async (t) =>
   t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only its newest word counts')
 })
 
-test('S84: a list that cannot be read any more stays as it was (M8)', async (t) => {
+test('S84: a list that cannot be read any more stays as it was', async (t) => {
   const { memory } = look(await plansOf(announced, dated))
   t.is(phaseOf(look(null, { memory, nowMs: atMs - 1 })), 'dated')
   t.is(phaseOf(look(null, { memory, nowMs: atMs })), 'active')
   t.alike(look(null).eras, [], 'and nothing is made up')
 })
 
-test('a partition across the date: both sides switch at the same moment (M2)', async (t) => {
+test('a partition across the date: both sides switch at the same moment', async (t) => {
   const plans = await plansOf(announced, dated)
   const sides = [look(plans), look(plans)].map(({ memory }) => [
     phaseOf(look(plans, { memory, nowMs: atMs - 1 })),
@@ -196,7 +196,7 @@ test('a clock that is ten days off waits, and ends up where the others are', asy
   t.alike([phaseOf(late), late.eras[0]?.begunMs], ['active', atMs])
 })
 
-test('S83: too small a share gives no date, unless a quorum forces it (M6 B5)', async (t) => {
+test('S83: too small a share gives no date, unless a quorum forces it', async (t) => {
   const node = await nodeOf(network)
   const { authority } = node
   await node.take(announced)
@@ -225,7 +225,7 @@ test('S83: too small a share gives no date, unless a quorum forces it (M6 B5)', 
   t.is(heavy.share.ppm, 900_000, 'by weight')
 })
 
-test('S83: a date left to the fleet: locked in, postponed or given up (B1)', async (t) => {
+test('S83: a date left to the fleet: locked in, postponed or given up', async (t) => {
   const before = atMs - 2 * DAY
   for (const [onShort, end] of [
     ['postpone', 'postponed'],
@@ -252,7 +252,7 @@ test('S83: a date left to the fleet: locked in, postponed or given up (B1)', asy
   }
 })
 
-test('S83: near the threshold a fleet agrees, a day before the date (B2)', async (t) => {
+test('S83: near the threshold a fleet agrees, a day before the date', async (t) => {
   const plans = await plansOf(announced, say({ ...date, onShort: 'postpone', seq: 2 }))
   for (const first of [10, 49, 51, 90]) {
     let memories = Array.from({ length: 100 }, () => noEras)

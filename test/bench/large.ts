@@ -3,6 +3,7 @@ import { existsSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { assert } from '../../lib/base/assert.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { realDisk } from '../../lib/host/disk.ts'
@@ -39,7 +40,7 @@ const say = (line: string): void => {
 }
 
 function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<Done> } {
-  const child = fork(join(import.meta.dirname, 'large', 'worker.js'), [], {
+  const child = fork(fileURLToPath(new URL('./large/worker.js', import.meta.url)), [], {
     serialization: 'advanced',
     // as a launcher starts a daemon
     execArgv: [...daemonFlags],

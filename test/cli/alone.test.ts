@@ -32,7 +32,7 @@ async function commit(desk: InsideDesk, name: string): Promise<void> {
   await desk.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
 }
 
-test('one key brakes at once, once, and a resume lifts it', { timeout: 60_000 }, async (t) => {
+test('one key brakes at once, once, and a resume lifts it', async (t) => {
   const { desk, release } = await released(await t.tmp())
   const short = release.slice(0, 8)
   const brake = (...more: readonly string[]) => desk.run('a', 'brake', short, '--alone', ...more)
@@ -93,58 +93,46 @@ test('one key brakes at once, once, and a resume lifts it', { timeout: 60_000 },
   t.alike([after['number'], after['lifts']], [2, []], 'the number only rises, the brake is gone')
 })
 
-test(
-  'a key without the role, a wrong pass phrase and a draft are refused',
-  { timeout: 60_000 },
-  async (t) => {
-    const { desk, release } = await released(await t.tmp())
-    const short = release.slice(0, 8)
-    await desk.must('a', 'keys', 'new', '--label', 'stranger', '-o', 'file:stranger.card')
-    const said = ['--reason', 'x', '--alone', ...sure]
-    const alien = await desk.run('a', 'brake', short, '--key', 'stranger', ...said)
-    t.is(alien.exit, 11)
-    t.is(last(alien)?.code, 'BAD_KEY')
-    t.is(errorOf(alien), 'key "stranger" may not brake')
-    t.ok(hintOf(alien).startsWith('role brake of trust 1 is '))
-    const builder = await desk.run(
-      'a',
-      'attest',
-      short,
-      '--build',
-      'file:build',
-      '--alone',
-      ...sure
-    )
-    t.is(last(builder)?.code, 'BAD_KEY')
-    t.ok(hintOf(builder)?.startsWith('trust 1 has no role build'))
-    const beacon = await desk.run('a', 'beacon', 'run', '--key', 'stranger', ...sure)
-    t.is(errorOf(beacon), 'key "stranger" may not be a beacon')
-    t.is(errorOf(await desk.run('a', 'beacon', 'run', ...sure)), '--key is missing')
+test('a key without the role, a wrong pass phrase and a draft are refused', async (t) => {
+  const { desk, release } = await released(await t.tmp())
+  const short = release.slice(0, 8)
+  await desk.must('a', 'keys', 'new', '--label', 'stranger', '-o', 'file:stranger.card')
+  const said = ['--reason', 'x', '--alone', ...sure]
+  const alien = await desk.run('a', 'brake', short, '--key', 'stranger', ...said)
+  t.is(alien.exit, 11)
+  t.is(last(alien)?.code, 'BAD_KEY')
+  t.is(errorOf(alien), 'key "stranger" may not brake')
+  t.ok(hintOf(alien).startsWith('role brake of trust 1 is '))
+  const builder = await desk.run('a', 'attest', short, '--build', 'file:build', '--alone', ...sure)
+  t.is(last(builder)?.code, 'BAD_KEY')
+  t.ok(hintOf(builder)?.startsWith('trust 1 has no role build'))
+  const beacon = await desk.run('a', 'beacon', 'run', '--key', 'stranger', ...sure)
+  t.is(errorOf(beacon), 'key "stranger" may not be a beacon')
+  t.is(errorOf(await desk.run('a', 'beacon', 'run', ...sure)), '--key is missing')
 
-    const draft = await desk.propose('a', 'r2', '--label', '1.0.1')
-    const early = await desk.run('a', 'brake', draft.slice(0, 8), ...said)
-    t.is(errorOf(early), `no release "${draft.slice(0, 8)}" is known`, 'nobody runs a draft')
+  const draft = await desk.propose('a', 'r2', '--label', '1.0.1')
+  const early = await desk.run('a', 'brake', draft.slice(0, 8), ...said)
+  t.is(errorOf(early), `no release "${draft.slice(0, 8)}" is known`, 'nobody runs a draft')
 
-    const thief = new Inside(desk.person('a').home, 'pass phrase of z')
-    const wrong = await thief.run('brake', short, '--key', 'a', ...said)
-    t.is(wrong.exit, 30, 'another pass phrase of the same length')
-    t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
-    t.absent((await desk.run('a', 'log')).stdout.includes('brake'))
+  const thief = new Inside(desk.person('a').home, 'pass phrase of z')
+  const wrong = await thief.run('brake', short, '--key', 'a', ...said)
+  t.is(wrong.exit, 30, 'another pass phrase of the same length')
+  t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
+  t.absent((await desk.run('a', 'log')).stdout.includes('brake'))
 
-    const widened = await desk.run('a', 'widen', short, '--to', '2', '--json')
-    t.is(widened.exit, 3)
-    t.is(last(widened)?.code, 'CONTROL_OUT_OF_BOUNDS')
-    t.ok(errorOf(widened).startsWith(`release ${short} goes node by node`))
-    t.is(errorOf(await desk.run('a', 'widen', short)), '--to is missing')
-    t.is(
-      errorOf(await desk.run('a', 'widen', short, '--to', 'all')),
-      '--to is the number of a stage, got "all"'
-    )
-    t.absent(existsSync(`widen-${short}.req`))
-  }
-)
+  const widened = await desk.run('a', 'widen', short, '--to', '2', '--json')
+  t.is(widened.exit, 3)
+  t.is(last(widened)?.code, 'CONTROL_OUT_OF_BOUNDS')
+  t.ok(errorOf(widened).startsWith(`release ${short} goes node by node`))
+  t.is(errorOf(await desk.run('a', 'widen', short)), '--to is missing')
+  t.is(
+    errorOf(await desk.run('a', 'widen', short, '--to', 'all')),
+    '--to is the number of a stage, got "all"'
+  )
+  t.absent(existsSync(`widen-${short}.req`))
+})
 
-test('a builder attests the same tree, and disputes another', { timeout: 60_000 }, async (t) => {
+test('a builder attests the same tree, and disputes another', async (t) => {
   const folder = await t.tmp()
   const builder = ['--builder', 'acme=file:a.card', '--attest', '1']
   const { desk, release } = await released(folder, ...builder)
@@ -193,7 +181,7 @@ test('a builder attests the same tree, and disputes another', { timeout: 60_000 
   t.alike((await desk.must('a', 'resume', short, ...lift))['lifts'], [id], 'a resume names it')
 })
 
-test('an invite ends, whole or slot by slot', { timeout: 60_000 }, async (t) => {
+test('an invite ends, whole or slot by slot', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a'])
   await desk.must('a', 'invite', '--slots', '3', '-o', 'file:demo.invite')

@@ -9,6 +9,7 @@ import { stretchLess } from './inside.ts'
 import { Machine, World } from './machines.ts'
 import { node } from './operator.ts'
 import { errorOf } from './signers.ts'
+import { repoRoot } from '../tools/paths.ts'
 
 stretchLess()
 
@@ -156,7 +157,7 @@ test('an export names one place, and one release that is here', async (t) => {
 
 /** A repository whose build copies the app of the fixtures; the id of its source. */
 async function packSource({ desk }: World): Promise<string> {
-  const app = join(process.cwd(), 'fixtures', 'apps', 'good')
+  const app = join(repoRoot, 'fixtures', 'apps', 'good')
   const given = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
   const start = ['node', 'server.js', '${PORT}', 'built']
   const copies = ['server.js', 'ota.json'].map(

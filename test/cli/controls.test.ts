@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { Signers } from './signers.ts'
 
-test('a quorum pauses, resumes and aborts what it released', { timeout: 120_000 }, async (t) => {
+test('a quorum pauses, resumes and aborts what it released', async (t) => {
   const desk = new Signers(await t.tmp())
   await desk.foundAlone('a')
   desk.layBuild('build', '1.0.0')

@@ -164,7 +164,7 @@ test('an earlier tree that another command holds, or that is gone, is told', asy
   t.is(errorOf(gone), `the tree of release ${one.slice(0, 8)} is not on this machine`)
 })
 
-test('the cores of the last ten releases of each channel stay', { timeout: 90_000 }, async (t) => {
+test('the cores of the last ten releases of each channel stay', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a'])
   const [linux] = platforms

@@ -8,8 +8,9 @@ import type { Controlled } from '../../lib/control/api.ts'
 import { ControlServer } from '../../lib/control/server.ts'
 import { OtaError } from '../../lib/base/errors.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
+import { binPath } from '../tools/paths.ts'
 
-const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js')
+const bin = binPath('ota-node')
 
 interface Answer {
   readonly exit: number | null

@@ -1,5 +1,6 @@
 // Keys that lie in no key file of ours: behind a program, or in an ssh-agent.
 import test from 'brittle'
+import { skipTest } from '../tools/skip.ts'
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { generateKeyPairSync, type KeyObject } from 'node:crypto'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
@@ -183,7 +184,8 @@ async function sshAgent(
   folder: string,
   ended: (fn: () => void) => void
 ): Promise<AgentProcess | null> {
-  if (spawnSync('ssh-add', ['-L']).error !== undefined) return null
+  if (spawnSync('ssh-add', ['-L'], { env: { PATH: process.env['PATH'] } }).error !== undefined)
+    return null
   const socketPath = join(folder, 'agent')
   const agent: ChildProcess = spawn('ssh-agent', ['-D', '-a', socketPath], { stdio: 'ignore' })
   ended(() => agent.kill())
@@ -207,8 +209,7 @@ test('an Ed25519 key in ssh-agent signs, and gets a card from its public half', 
   const desk = new InsideDesk(await t.tmp())
   const agent = await sshAgent(desk.folder, (fn) => t.teardown(fn))
   if (agent === null) {
-    t.comment('skipped: there is no ssh-agent and ssh-add on this machine')
-    t.pass('skipped')
+    skipTest(t, 'there is no ssh-agent and ssh-add on this machine')
     return
   }
   const key = sshKey(desk.file('id'))

@@ -111,7 +111,7 @@ function halted(release: Row['release']): Row {
   }
 }
 
-test('a halt becomes a signed abort at the terminal', { timeout: 60_000 }, async (t) => {
+test('a halt becomes a signed abort at the terminal', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
   desk.layBuild('build', '1.0.0')

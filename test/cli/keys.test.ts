@@ -3,32 +3,28 @@ import test from 'brittle'
 import { existsSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { errorOf, Signers } from './signers.ts'
 
-test(
-  'a key file is encrypted and private, and a card carries nothing secret',
-  { timeout: 120_000 },
-  async (t) => {
-    const desk = new Signers(await t.tmp())
-    await desk.newKey('a')
-    const file = desk.file('home-a/config/upswell/keys/a.key')
-    t.is(statSync(file).mode & 0o777, 0o600)
-    const feed = desk.file('home-a/state/upswell/publish/feeds/a.feed')
-    t.is(statSync(feed).mode & 0o777, 0o600)
-    const moved = await desk.run('a', 'keys', 'export', '--label', 'a', '-o', 'a.key')
-    t.is(moved.exit, 0)
-    t.is(readFileSync(desk.file('a.key'), 'utf8'), readFileSync(file, 'utf8'), 'still encrypted')
-    await desk.must('other', 'keys', 'import', 'a.key')
-    t.ok((await desk.run('other', 'keys', 'list')).stdout.startsWith('a  key '))
-    const solo = ['init', '--name', 'x', '--solo', '--key', 'a', '--passphrase-fd', '3', '-y']
-    const wrong = await desk.run('other', ...solo)
-    t.is(wrong.exit, 30)
-    t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
-    const again = await desk.run('a', 'keys', 'new', '--label', 'a', '--passphrase-fd', '3')
-    t.is(again.exit, 2)
-    t.is(errorOf(again), 'there is a key "a" already')
-  }
-)
+test('a key file is encrypted and private, and a card carries nothing secret', async (t) => {
+  const desk = new Signers(await t.tmp())
+  await desk.newKey('a')
+  const file = desk.file('home-a/config/upswell/keys/a.key')
+  t.is(statSync(file).mode & 0o777, 0o600)
+  const feed = desk.file('home-a/state/upswell/publish/feeds/a.feed')
+  t.is(statSync(feed).mode & 0o777, 0o600)
+  const moved = await desk.run('a', 'keys', 'export', '--label', 'a', '-o', 'a.key')
+  t.is(moved.exit, 0)
+  t.is(readFileSync(desk.file('a.key'), 'utf8'), readFileSync(file, 'utf8'), 'still encrypted')
+  await desk.must('other', 'keys', 'import', 'a.key')
+  t.ok((await desk.run('other', 'keys', 'list')).stdout.startsWith('a  key '))
+  const solo = ['init', '--name', 'x', '--solo', '--key', 'a', '--passphrase-fd', '3', '-y']
+  const wrong = await desk.run('other', ...solo)
+  t.is(wrong.exit, 30)
+  t.is(errorOf(wrong), 'wrong pass phrase for key "a"')
+  const again = await desk.run('a', 'keys', 'new', '--label', 'a', '--passphrase-fd', '3')
+  t.is(again.exit, 2)
+  t.is(errorOf(again), 'there is a key "a" already')
+})
 
-test('one person founds a network alone, with a plain warning', { timeout: 120_000 }, async (t) => {
+test('one person founds a network alone, with a plain warning', async (t) => {
   const desk = new Signers(await t.tmp())
   const args = ['init', '--name', 'mine', '--solo', '--passphrase-fd', '3', '-y']
   const solo = await desk.run('me', ...args)
@@ -42,7 +38,7 @@ test('one person founds a network alone, with a plain warning', { timeout: 120_0
   t.is(over.exit, 2, 'an invite is never written over another file')
 })
 
-test('--dry-run judges the same and writes nothing', { timeout: 120_000 }, async (t) => {
+test('--dry-run judges the same and writes nothing', async (t) => {
   const desk = new Signers(await t.tmp())
   const dry = ['keys', 'new', '--label', 'a', '--dry-run', '--json']
   t.is((await desk.run('a', ...dry)).exit, 0)

@@ -12,8 +12,9 @@ import type { StatusView } from '../../lib/node/views.ts'
 import { toName } from '../../lib/trust/names.ts'
 import { World } from '../subscribe/world.ts'
 import { node, type Said } from './operator.ts'
+import { binPath } from '../tools/paths.ts'
 
-const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js')
+const bin = binPath('ota-node')
 const apps = 'fixtures/apps/good'
 
 /** `ota-node run` on a home that only knows the publisher; ends with the test. */
@@ -46,7 +47,7 @@ function dumpIn({ lines }: Said): TrustDump {
   return lines.find(({ tag }) => tag === 'trust')?.data as unknown as TrustDump
 }
 
-test('an operator asks a daemon, and its files without it', { timeout: 90_000 }, async (t) => {
+test('an operator asks a daemon, and its files without it', async (t) => {
   const world = await World.found(t)
   const files: Record<string, string> = {}
   for (const name of await readdir(apps)) files[name] = await readFile(join(apps, name), 'utf8')

@@ -13,6 +13,7 @@ import type { NodeStatus } from '../demo/fleet.ts'
 import { start as startProgram, stop } from '../demo/proc.ts'
 import { InsideDesk } from './inside.ts'
 import { node, type Said } from './operator.ts'
+import { repoRoot } from '../tools/paths.ts'
 
 /** One signer, a network of nodes that need no invite, an app that answers with its label. */
 export class World {
@@ -34,7 +35,7 @@ export class World {
   /** The id of a release that is committed, with patches from those before. */
   async release(label: string): Promise<string> {
     const { desk } = this
-    const app = join(process.cwd(), 'fixtures', 'apps', 'good')
+    const app = join(repoRoot, 'fixtures', 'apps', 'good')
     const folder = desk.file(`build-${label}`)
     cpSync(app, folder, { recursive: true })
     const given = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object

@@ -2,7 +2,7 @@
 import test from 'brittle'
 import { errorOf, hintOf, Signers } from './signers.ts'
 
-test('misuse is refused before anything is asked or written', { timeout: 120_000 }, async (t) => {
+test('misuse is refused before anything is asked or written', async (t) => {
   const desk = new Signers(await t.tmp())
   await desk.newKey('a')
   const init = ['init', '--name', 'demo']
@@ -55,20 +55,16 @@ test('misuse is refused before anything is asked or written', { timeout: 120_000
   }
 })
 
-test(
-  'a threshold that two disjoint groups can meet needs --allow-split (S95)',
-  { timeout: 120_000 },
-  async (t) => {
-    const desk = new Signers(await t.tmp())
-    for (const who of ['a', 'b']) await desk.newKey(who)
-    const init = ['init', '--name', 'demo', '--card', 'a.card', '--card', 'b.card', '--open']
-    const split = await desk.run('a', ...init, '--release', '1', '--json')
-    t.is(split.exit, 2)
-    t.is(split.lines.at(-1)?.code, 'SPLIT_QUORUM')
-    t.is(hintOf(split), 'use at least 2, or say --allow-split')
-    const allowed = await desk.run('a', ...init, '--release', '1', '--allow-split')
-    t.is(allowed.exit, 0)
-    const strict = await desk.run('a', ...init)
-    t.ok(strict.stderr.includes('role root needs all 2 keys: lose one and it can never act again'))
-  }
-)
+test('a threshold that two disjoint groups can meet needs --allow-split (S95)', async (t) => {
+  const desk = new Signers(await t.tmp())
+  for (const who of ['a', 'b']) await desk.newKey(who)
+  const init = ['init', '--name', 'demo', '--card', 'a.card', '--card', 'b.card', '--open']
+  const split = await desk.run('a', ...init, '--release', '1', '--json')
+  t.is(split.exit, 2)
+  t.is(split.lines.at(-1)?.code, 'SPLIT_QUORUM')
+  t.is(hintOf(split), 'use at least 2, or say --allow-split')
+  const allowed = await desk.run('a', ...init, '--release', '1', '--allow-split')
+  t.is(allowed.exit, 0)
+  const strict = await desk.run('a', ...init)
+  t.ok(strict.stderr.includes('role root needs all 2 keys: lose one and it can never act again'))
+})

@@ -6,10 +6,11 @@ import type { NodeStatus } from '../../lib/cli/node/views.ts'
 import { plan } from '../e2e/world.ts'
 import { stretchLess } from './inside.ts'
 import { Machine, World } from './machines.ts'
+import { binPath } from '../tools/paths.ts'
 
 stretchLess()
 
-const program = JSON.stringify(join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js'))
+const program = JSON.stringify(binPath('ota-node'))
 
 /** This very program, begun by a script of its own. */
 const good = `await import(${program})\n`
@@ -88,7 +89,7 @@ class Stage {
 }
 
 test(
-  'a daemon from its own network takes over, and one that fails makes place again (S110 A10)',
+  'a daemon from its own network takes over, and one that fails makes place again (S110)',
   {
     timeout: 300_000
   },

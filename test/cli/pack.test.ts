@@ -17,10 +17,11 @@ import { KIB, MIB } from '../../lib/base/units.ts'
 import { noise, prose } from '../artifact/trees.ts'
 import { InsideDesk, stretchLess } from './inside.ts'
 import { errorOf, hintOf } from './signers.ts'
+import { binPath } from '../tools/paths.ts'
 
 stretchLess()
 
-const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-publish.js')
+const bin = binPath('ota-publish')
 
 /** One entry too many in a tree that is good without it, and what the refusal must name. */
 interface Hostile {
@@ -165,7 +166,7 @@ test('S33 pack refuses every hostile name and type with its path', async (t) => 
   }
 })
 
-test('files that cost nodes more are named', { timeout: 90_000 }, async (t) => {
+test('files that cost nodes more are named', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a'])
   const lay = (seed: number): void => {
@@ -224,7 +225,7 @@ test('the memory of patches is a size, and not too little for any', async (t) =>
   t.ok(hintOf(from).includes('init'))
 })
 
-test('Ctrl-C ends pack at once, and nothing is left of it', { timeout: 90_000 }, async (t) => {
+test('Ctrl-C ends pack at once, and nothing is left of it', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   desk.layBuild('build', '1.0.0')
   writeFileSync(desk.file('build/large.txt'), prose(24 * MIB))

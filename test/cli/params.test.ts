@@ -18,7 +18,7 @@ function lay(desk: InsideDesk, version: string, params: object | null): void {
   else writeFileSync(file, JSON.stringify(params))
 }
 
-test('a release of parameters is judged, compared with the last one, and shown (N4)', async (t) => {
+test('a release of parameters is judged, compared with the last one, and shown', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a', 'b'], '--root', '2', '--release', '2')
   lay(desk, '1.0.0', { rate: 20 })

@@ -61,7 +61,7 @@ interface Download {
   readonly bytes: number
 }
 
-test('an update is told, reviewed and fetched as a patch', { timeout: 60_000 }, async (t) => {
+test('an update is told, reviewed and fetched as a patch', async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a'])
   layVersion(desk, 1)

@@ -21,7 +21,7 @@ test('review shows what changed since the last release: files, hooks, policy', a
   writeFileSync(desk.file('build/run.sh'), '#!/bin/sh\n')
   const r1 = await release(desk, 'r1')
   desk.layBuild('build', '2.0.0', {
-    network: { expect: ['tcp:db.example.org:5432'] },
+    network: { expect: ['tcp:db.example.test:5432'] },
     state: { class: 'snapshot', schema: 2, from: [1, 2], kinds: { rows: { is: 'durable' } } },
     migrate: { run: ['node', 'up.js'] },
     check: { run: ['node', 'check.js'] },
@@ -48,9 +48,9 @@ test('review shows what changed since the last release: files, hooks, policy', a
   has('  ~ run.sh  may be run  10 B, was 10 B, was a plain file')
   has(/^ {2}~ ota\.json {2}\d+ B, was \d+ B$/)
   has(/^hooks migrate: node up\.js, check: node check\.js {2}state snapshot, schema 2, from 1 2/)
-  has(/egress tcp:db\.example\.org:5432$/)
+  has(/egress tcp:db\.example\.test:5432$/)
   has(/^ota\.json \d+ values changed$/)
-  has('  network.expect: tcp:db.example.org:5432, was none')
+  has('  network.expect: tcp:db.example.test:5432, was none')
   has('  state.class: snapshot, was none')
   has('environment MODE=new')
   has(/^policy against the last release: \d+ values changed$/)

@@ -2,9 +2,10 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { binPath } from '../tools/paths.ts'
 
 /** The built program, run as a user would run it. */
-const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-publish.js')
+const bin = binPath('ota-publish')
 
 /** A pass phrase costs a quarter of the usual: these keys guard nothing. */
 const small = ['--memory', '64MiB']

@@ -4,6 +4,7 @@ import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { stretchLess } from './inside.ts'
 import { Machine, World } from './machines.ts'
+import { skipTest } from '../tools/skip.ts'
 
 stretchLess()
 
@@ -31,7 +32,7 @@ test(
   'an app with a user of its own has its state, and nothing else',
   { timeout: 180_000 },
   async (t) => {
-    if (process.getuid?.() !== 0) return t.comment('needs root')
+    if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
     const world = await World.found(await t.tmp())
     const folder = world.desk.file('curious')
     mkdirSync(folder)

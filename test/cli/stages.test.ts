@@ -12,7 +12,7 @@ stretchLess()
 
 const patient = { timeout: 180_000 }
 
-test('a folder, an archive and a single program can be packed (C8)', patient, async (t) => {
+test('a folder, an archive and a single program can be packed', patient, async (t) => {
   const desk = new InsideDesk(await t.tmp())
   desk.layBuild('build', '1.0.0')
   const treeOf = async (what: string): Promise<unknown> =>
@@ -44,7 +44,7 @@ test('a folder, an archive and a single program can be packed (C8)', patient, as
   t.ok(errorOf(torn).includes('cannot be unpacked'), errorOf(torn))
 })
 
-test('unsigned and signed artifacts are two stages (R1)', patient, async (t) => {
+test('unsigned and signed artifacts are two stages', patient, async (t) => {
   const desk = new InsideDesk(await t.tmp())
   await desk.found(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
   desk.layBuild('build', '1.0.0')

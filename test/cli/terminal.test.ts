@@ -29,13 +29,13 @@ test('a node at a terminal says in words what matters, and nothing else', (t) =>
   t.ok(lines.every((line) => /^\d\d:\d\d:\d\d {2}/.test(line)))
 })
 
-test('a log that cannot be written ends nothing', { timeout: 60_000 }, async (t) => {
+test('a log that cannot be written ends nothing', async (t) => {
   const call = 'node dist/bin/ota-node.js status --home "$0" 2>/dev/full'
   const { status } = spawnSync('sh', ['-c', call, await t.tmp()])
   t.is(status, EXIT.NO_PEERS, 'what it says on the way is lost, and its work is not')
 })
 
-test('a folder of any name can be a service', { timeout: 60_000 }, async (t) => {
+test('a folder of any name can be a service', async (t) => {
   const home = join(await t.tmp(), 'my_app (old)')
   mkdirSync(home)
   writeFileSync(join(home, 'ota-node.toml'), `network = "${'y'.repeat(52)}"\n`)

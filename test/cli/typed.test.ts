@@ -39,7 +39,10 @@ test('a configuration is read however it was saved, and slips say how to mend th
     ['level = "auto"\nlevel = "stage"', 'F:2 is no TOML: '],
     ['level = "auto\u200b"', 'got "auto<U+200B>"'],
     ['[policy]\njitter = "2 h"', 'a duration in quotes, as "90s" or "10m", got "2 h"'],
-    ['[policy]\nstrike = ["example.org"]', 'policy.strike.0 (F:2): a destination is tcp:HOST:PORT'],
+    [
+      '[policy]\nstrike = ["example.test"]',
+      'policy.strike.0 (F:2): a destination is tcp:HOST:PORT'
+    ],
     ['[swarm]\npeers = ["10.0.0.2:4000"]', 'swarm.peers.0 (F:2): a peer is HOST:PORT#KEY'],
     ['[app]\nlevel = "stage"', 'unknown key here: it stands above the first [table]'],
     ['port = 1', 'port (F:1): unknown key here: it belongs to [swarm]'],

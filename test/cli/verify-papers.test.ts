@@ -214,7 +214,7 @@ async function installed(
   return { home, tree }
 }
 
-test('a version folder tells which release it is, by its bytes alone (C2)', async (t) => {
+test('a version folder tells which release it is, by its bytes alone', async (t) => {
   const { home, tree } = await installed(t)
   const here = await judge(tree)
   t.is(here.exit, 0, 'the home it lies in is asked')

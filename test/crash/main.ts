@@ -1,6 +1,6 @@
 import { availableParallelism } from 'node:os'
-import { join } from 'node:path'
 import { Worker } from 'node:worker_threads'
+import { fileURLToPath } from 'node:url'
 import { deedsOf, ways } from './deeds.ts'
 import type { Tally } from './exhaust.ts'
 import { killed } from './outside.ts'
@@ -21,7 +21,7 @@ process.exitCode = paper.half + real.half === 0 ? 0 : 1
 
 async function onPaper(): Promise<Tally> {
   return await new Promise((resolve, reject) => {
-    const thread = new Worker(join(import.meta.dirname, 'paper.js'))
+    const thread = new Worker(fileURLToPath(new URL('./paper.js', import.meta.url)))
     thread.on('message', (message: string | Tally) => {
       if (typeof message === 'string') say(message)
       else resolve(message)

@@ -12,46 +12,42 @@ import { traceFiles, Unsafe } from './trace.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
-test(
-  'nothing is renamed before it is synced, and nothing is journaled before it is durable',
-  { timeout: 60_000 },
-  async (t) => {
-    const path = join(await t.tmp(), 'home')
-    await mkdir(path, { mode: 0o700 })
-    const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
-    await launcher.start()
-    t.teardown(async () => await launcher.stop(), { order: 10 })
-    const unsafe = new Unsafe()
-    const faults: string[] = []
-    let lines = 0
-    let renames = 0
-    const trace = traceFiles((deed) => {
-      if (!deed.path.startsWith(path)) return
-      if (deed.do === 'rename') {
-        renames++
-        for (const left of unsafe.below(deed.path, false)) {
-          faults.push(`${left} was not synced when ${deed.path} was renamed`)
-        }
+test('nothing is renamed before it is synced, and nothing is journaled before it is durable', async (t) => {
+  const path = join(await t.tmp(), 'home')
+  await mkdir(path, { mode: 0o700 })
+  const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
+  await launcher.start()
+  t.teardown(async () => await launcher.stop(), { order: 10 })
+  const unsafe = new Unsafe()
+  const faults: string[] = []
+  let lines = 0
+  let renames = 0
+  const trace = traceFiles((deed) => {
+    if (!deed.path.startsWith(path)) return
+    if (deed.do === 'rename') {
+      renames++
+      for (const left of unsafe.below(deed.path, false)) {
+        faults.push(`${left} was not synced when ${deed.path} was renamed`)
       }
-      unsafe.take(deed)
-      if (deed.do !== 'write' || basename(deed.path) !== 'journal') return
-      for (const line of edgesIn(deed.bytes)) {
-        lines++
-        faults.push(...namedTooEarly(path, line, unsafe).map((left) => `${line.edge}: ${left}`))
-      }
-    })
-    t.teardown(() => trace.stop())
-    const conductor = await Conductor.open(path)
-    t.teardown(async () => await conductor.close(), { order: 1 })
-    for (const app of ['stateful1', 'stateful2'] as const) {
-      await conductor.upgrade(app)
-      await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases[app])
     }
-    t.alike([...new Set(faults)], [])
-    t.comment(`${lines} edges, ${renames} renames`)
-    t.ok(lines > 20 && renames > 5, 'it was looked on at')
+    unsafe.take(deed)
+    if (deed.do !== 'write' || basename(deed.path) !== 'journal') return
+    for (const line of edgesIn(deed.bytes)) {
+      lines++
+      faults.push(...namedTooEarly(path, line, unsafe).map((left) => `${line.edge}: ${left}`))
+    }
+  })
+  t.teardown(() => trace.stop())
+  const conductor = await Conductor.open(path)
+  t.teardown(async () => await conductor.close(), { order: 1 })
+  for (const app of ['stateful1', 'stateful2'] as const) {
+    await conductor.upgrade(app)
+    await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases[app])
   }
-)
+  t.alike([...new Set(faults)], [])
+  t.comment(`${lines} edges, ${renames} renames`)
+  t.ok(lines > 20 && renames > 5, 'it was looked on at')
+})
 
 test('the look finds what is renamed or named too early', async (t) => {
   const folder = await t.tmp()

@@ -4,6 +4,7 @@ import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
 import { connect } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { EDGES, type Edge } from '../../lib/cutover/edges/names.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import type { LauncherView } from '../../lib/host/launcher/config.ts'
@@ -37,11 +38,10 @@ export async function killed(deed: Deed): Promise<string | null> {
   const folder = await mkdtemp(join(tmpdir(), 'upswell-crash-'))
   const path = join(folder, 'home')
   await mkdir(path, { mode: 0o700 })
-  const here = import.meta.dirname
-  const driver = join(here, 'driver.js')
+  const driver = fileURLToPath(new URL('./driver.js', import.meta.url))
   const shadow = deed.looks === true ? ['look'] : []
   const daemon = [process.execPath, driver, path, process.cwd(), deed.from, deed.to, ...shadow]
-  const launch = join(here, '..', 'host', 'launch.js')
+  const launch = fileURLToPath(new URL('../host/launch.js', import.meta.url))
   const launcher = spawn(process.execPath, [launch, path, ...daemon], {
     stdio: 'ignore',
     env: { ...process.env, OTA_CRASH_AFTER_EDGE: deed.kills.join(',') }

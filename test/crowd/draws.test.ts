@@ -144,7 +144,7 @@ test('an operator counts for 1 % of an arm, unless the typical one sees the fail
   t.alike(kept([9, 1, 0, 1, 0], [20, 2, 1, 0, 0], [50, 600]), [3, 15])
 })
 
-test('S59 places are even: χ² over a hundred thousand nodes (A3)', (t) => {
+test('S59 places are even: χ² over a hundred thousand nodes', (t) => {
   const buckets = Array.from({ length: 20 }, () => 0)
   for (let i = 0; i < 100_000; i++) {
     const at = Number(placeOf(none, nodeKey(i)) >> 32n) % 20

@@ -2,9 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
 import { join } from 'node:path'
-
-/** The built programs, run as a user would run them. */
-const bin = join(import.meta.dirname, '..', '..', 'bin')
+import { binPath } from '../tools/paths.ts'
 
 export interface Person {
   /** Folder that holds this person's keys and store. */
@@ -42,7 +40,7 @@ export async function run(
   args: readonly string[],
   options: { readonly cwd: string; readonly env?: NodeJS.ProcessEnv; readonly passphrase?: string }
 ): Promise<Ended> {
-  const child = spawn(process.execPath, [join(bin, `${program}.js`), ...args, '--json'], {
+  const child = spawn(process.execPath, [binPath(program), ...args, '--json'], {
     env: { ...process.env, NO_COLOR: '1', ...options.env },
     cwd: options.cwd,
     stdio: ['ignore', 'pipe', 'pipe', 'pipe']
@@ -98,7 +96,7 @@ export function start(
   args: readonly string[],
   options: StartOptions
 ): ChildProcess {
-  return startScript(join(bin, `${program}.js`), args, options)
+  return startScript(binPath(program), args, options)
 }
 
 export interface StartOptions {

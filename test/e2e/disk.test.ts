@@ -4,7 +4,6 @@ import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
-import { pathToFileURL } from 'node:url'
 import { MIB, MINUTE } from '../../lib/base/units.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import type { Member } from '../demo/fleet.ts'
@@ -19,6 +18,7 @@ import {
   until,
   type World
 } from './world.ts'
+import { skipTest } from '../tools/skip.ts'
 
 /** A disk of its own for the home of a node; false where none can be mounted. */
 async function ownDisk(t: TestContext, { fleet }: World, member: Member): Promise<boolean> {
@@ -64,11 +64,11 @@ test(
     const poor = fleet.members[0]!
     const rest = fleet.members.slice(1)
     if (!(await ownDisk(t, world, poor))) {
-      t.comment('skipped: no disk can be mounted here')
+      skipTest(t, 'no disk can be mounted here')
       return
     }
     const ahead = join(world.root, 'ahead')
-    const later = pathToFileURL(join(import.meta.dirname, 'later.js')).href
+    const later = new URL('./later.js', import.meta.url).href
     const env = { NODE_OPTIONS: `--import ${later}`, OTA_TEST_AHEAD: ahead }
     await installFirst(world, first, rest)
     fleet.start(poor, env)

@@ -3,6 +3,7 @@ import test from 'brittle'
 import { join } from 'node:path'
 import { get } from 'node:http'
 import { connect } from 'node:net'
+import { fileURLToPath } from 'node:url'
 import { EDGES } from '../../lib/cutover/edges/names.ts'
 import type { LauncherView } from '../../lib/host/launcher/config.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
@@ -21,6 +22,7 @@ import {
   runs,
   until
 } from './world.ts'
+import { binPath } from '../tools/paths.ts'
 
 /** Every edge that an upgrade passes when it goes well. */
 const edges = [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] as const
@@ -80,14 +82,18 @@ test(
 /** Runs a node whose daemon dies once after each edge. */
 function mortal(member: Member): void {
   const { home } = member
-  const program = join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js')
+  const program = binPath('ota-node')
   const daemon = [process.execPath, program, 'daemon', '--home', home]
   const wish = edges.map((edge) => `${edge}:1`).join(',')
-  member.launcher = startScript(join(import.meta.dirname, 'launch.js'), [home, ...daemon], {
-    cwd: home,
-    logFile: join(home, 'node.log'),
-    env: { OTA_CRASH_AFTER_EDGE: wish }
-  })
+  member.launcher = startScript(
+    fileURLToPath(new URL('./launch.js', import.meta.url)),
+    [home, ...daemon],
+    {
+      cwd: home,
+      logFile: join(home, 'node.log'),
+      env: { OTA_CRASH_AFTER_EDGE: wish }
+    }
+  )
 }
 
 /** What the launcher says of itself. */

@@ -7,6 +7,7 @@ import { mkdtemp } from 'node:fs/promises'
 import { createServer, type Socket } from 'node:net'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
 import { verifyTree } from '../../lib/artifact/verify.ts'
@@ -82,7 +83,7 @@ interface Life {
 
 /** One life of the node; `afterMs`: it is killed from outside, so long after it began to fetch. */
 async function live(deed: Deed, afterMs: number | null = null): Promise<Life> {
-  const child = fork(join(import.meta.dirname, 'driver.js'), [], {
+  const child = fork(fileURLToPath(new URL('./driver.js', import.meta.url)), [], {
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'inherit', 'ipc']
   })

@@ -11,6 +11,7 @@ import { Fleet, type Member } from '../demo/fleet.ts'
 import { environment, killAll, run, start, stop, stopAll, type Ended } from '../demo/proc.ts'
 import type { Shipped } from '../demo/releases.ts'
 import { publishHere } from './publisher.ts'
+import { repoRoot } from '../tools/paths.ts'
 
 /** Plan *small*, with minutes shortened to what a test can wait for. */
 export const plan = {
@@ -24,7 +25,7 @@ export const plan = {
 }
 
 /** The app that is shipped: the small server of the fixtures, which answers with its label. */
-const app = join(process.cwd(), 'fixtures', 'apps', 'good')
+const app = join(repoRoot, 'fixtures', 'apps', 'good')
 
 /** Three signers, a network of nodes on this machine, and what must be gone at the end. */
 export interface World {

@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
+import { distPath } from '../tools/paths.ts'
 
 /** An example as its user runs it, gone after the test. */
 export interface Program {
@@ -16,7 +17,7 @@ export interface Program {
 export function install(folder: string, name: string, packages: readonly string[] = []): void {
   const library = join(folder, 'node_modules', 'upswell')
   mkdirSync(library, { recursive: true })
-  const built = join(import.meta.dirname, '..', '..', 'lib', 'index.js')
+  const built = distPath('lib/index.js')
   writeFileSync(join(library, 'package.json'), '{"type":"module","exports":"./index.js"}')
   writeFileSync(join(library, 'index.js'), `export * from ${JSON.stringify(built)}\n`)
   for (const one of packages) {

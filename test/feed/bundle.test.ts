@@ -147,7 +147,7 @@ test('nothing has its name before all of it is there', async (t) => {
   t.alike(readdirSync(join(file, '..')), ['file.bundle'], 'and nothing lies beside it')
 })
 
-test('a large core passes through a window of memory', { timeout: 60_000 }, async (t) => {
+test('a large core passes through a window of memory', async (t) => {
   const count = 200
   const block = noise(MIB / 4, 5)
   async function* many(): AsyncGenerator<Bytes> {

@@ -3,6 +3,7 @@ import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
 import test from 'brittle'
 import { disk } from '../artifact/trees.ts'
+import { skipTest } from '../tools/skip.ts'
 
 const run = promisify(execFile)
 const child = fileURLToPath(new URL('./full-disk-child.js', import.meta.url))
@@ -18,7 +19,7 @@ async function canMount(): Promise<boolean> {
 
 test('a store that met a full disk goes on once there is space, unrestarted', async (t) => {
   if (!(await canMount())) {
-    t.comment('skipped: no mount namespace can be made here')
+    skipTest(t, 'no mount namespace can be made here')
     return
   }
   const top = await t.tmp()

@@ -49,7 +49,7 @@ const otas: readonly unknown[] = [
     health: { probe: { http: 'http:/healthz', expect: 204 }, interval: 0.5, badFor: 10 },
     handover: { class: 'exclusive', split: false, warm: 60, observe: 600, proxy: 'off' },
     state: { class: 'none' },
-    network: { policy: 'prefer', expect: ['tcp:example.org:443'] },
+    network: { policy: 'prefer', expect: ['tcp:example.test:443'] },
     responsibility: { fixed: 3 },
     eras: ['mesh-2']
   }

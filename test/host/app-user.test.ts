@@ -13,6 +13,7 @@ import { createHome, outputAs, withHomeAccess } from '../../lib/host/rights/acce
 import type { AppUser } from '../../lib/host/rights/user.ts'
 import { Conductor } from './conductor.ts'
 import { ask, local, upgraded } from './state-live.ts'
+import { distPath } from '../tools/paths.ts'
 
 const options = { skip: process.getuid?.() !== 0, timeout: 180_000 }
 const first = { name: 'first', uid: 4711, gid: 4712 }
@@ -108,7 +109,7 @@ test('the app gets a copy of a Node that its user cannot reach', options, async 
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})
     await home.prepare()
     process.stdout.write(environment(home.places('a', '0-1'), {}).PATH)`
-  const cwd = join(import.meta.dirname, '../../lib/host')
+  const cwd = distPath('lib/host')
   const args = ['--input-type=module', '-e', script, home]
   const { stdout } = await promisify(execFile)(node, args, { cwd })
   const used = await outputAs(first, ['env', `PATH=${stdout}`, 'node', '-p', 'process.execPath'])

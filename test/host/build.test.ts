@@ -1,4 +1,13 @@
-import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
+import { once } from 'node:events'
+import {
+  existsSync,
+  mkdirSync,
+  readdirSync,
+  readFileSync,
+  readlinkSync,
+  writeFileSync
+} from 'node:fs'
+import { createServer, type AddressInfo } from 'node:net'
 import { join } from 'node:path'
 import test from 'brittle'
 import { equal, toHex } from '../../lib/base/bytes.ts'
@@ -121,6 +130,10 @@ test(
 test('what a build tries beside building has no effect', { skip }, async (t) => {
   const folder = await t.tmp()
   writeFileSync(join(folder, 'outside'), 'mine\n')
+  const listener = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
+  t.teardown(() => listener.close())
+  await once(listener, 'listening')
+  const { port } = listener.address() as AddressInfo
   const tries = `const fs = require('fs'), net = require('net')
 const tried = (name, deed) => { try { deed(); console.log('DID ' + name) } catch (e) {} }
 for (const path of ['/root', '/home', '${folder}', '/etc/shadow', '/etc/ssh', '/var', '/run'])
@@ -133,9 +146,11 @@ for (const path of ['/x', '/usr/x', '/etc/x', '${folder}/outside', '/build/../x'
 tried('key', () => fs.readFileSync(process.env.HOME + '/.config/upswell/keys/a'))
 tried('kill', () => process.kill(${process.pid}, 0))
 fs.symlinkSync('/', 'dist-link')
-for (const [port, host] of [[80, '127.0.0.1'], [53, '1.1.1.1']])
-  net.connect(port, host).on('connect', () => console.log('DID connect')).on('error', () => {})
-require('dns').resolve('example.org', (e) => { if (!e) console.log('DID resolve') })
+net.connect(${port}, '127.0.0.1')
+  .on('connect', () => console.log('DID connect'))
+  .on('error', () => console.log('cannot connect'))
+if (fs.readlinkSync('/proc/self/ns/net') === '${readlinkSync('/proc/self/ns/net')}')
+  console.log('DID share the network')
 process.on('exit', (code) => { process.exitCode = 9 })
 `
   const ended = await builds(folder, { 'build.js': tries })
@@ -143,11 +158,12 @@ process.on('exit', (code) => { process.exitCode = 9 })
   const { code, message, facts } = ended as OtaError
   t.is(code, 'CANNOT_BUILD')
   t.is(message, 'step 1 of 1 (node build.js) ended with 9')
+  t.ok(String(facts['output']).includes('cannot connect'))
   t.absent(String(facts['output']).includes('DID'), String(facts['output']).slice(0, 400))
   t.is(readFileSync(join(folder, 'outside'), 'utf8'), 'mine\n')
 })
 
-const bad = { skip, timeout: 60_000 }
+const bad = { skip }
 
 test('a build that fails, hangs, forks, floods or leaves no tree cannot build', bad, async (t) => {
   const folder = await t.tmp()

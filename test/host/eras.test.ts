@@ -8,7 +8,7 @@ import { EraBook, readEras } from '../../lib/app/era.ts'
 const list =
   'active mesh-1\ndated mesh-2 height:180\ndated wire-3 time:9000000000000\nannounced x\n'
 
-test('an app starts with what is in force, and hears what comes (M3)', async (t) => {
+test('an app starts with what is in force, and hears what comes', async (t) => {
   const path = join(await t.tmp(), 'eras')
   t.is(readEras({ OTA_ERAS: path }), '', 'no era was ever announced')
   t.is(readEras({}), '', 'nobody supervises it')
@@ -33,7 +33,7 @@ test('an app starts with what is in force, and hears what comes (M3)', async (t)
   t.alike(era.active, ['mesh-1', 'y', 'wire-3'])
 })
 
-test('a counter begins an era at its very value, and the node hears of it (M3)', (t) => {
+test('a counter begins an era at its very value, and the node hears of it', (t) => {
   const told: string[] = []
   const era = new EraBook(list, (counter, value) => told.push(`${counter}:${value}`))
   const rules: (string | null)[] = []

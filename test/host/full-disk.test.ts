@@ -8,6 +8,7 @@ import { livingPid } from '../../lib/host/launcher/pids.ts'
 import { Conductor } from './conductor.ts'
 import { ask } from './load.ts'
 import { later } from './rig.ts'
+import { skipTest } from '../tools/skip.ts'
 
 const daemon = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
@@ -19,7 +20,7 @@ function smallDisk(t: TestContext, folder: string): string | null {
   try {
     execFileSync('mount', how, { stdio: 'ignore' })
   } catch {
-    t.comment('skipped: no file system can be mounted here')
+    skipTest(t, 'no file system can be mounted here')
     return null
   }
   t.teardown(() => execFileSync('umount', ['-l', home]), { order: 20 })

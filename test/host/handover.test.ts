@@ -49,7 +49,7 @@ test('a socket passes from one process to the next, and no request is lost', asy
   t.ok((load.answers.get('one') ?? 0) > 0 && (load.answers.get('two') ?? 0) > 0)
 })
 
-test('a request without an answer is told "upgraded", and by which life (G4)', async (t) => {
+test('a request without an answer is told "upgraded", and by which life', async (t) => {
   const at = await served(t, { env: { WORK_MS: '600000', DRAIN_MS: '500' } })
   const socket = connect(await at.port(), '127.0.0.1')
   let said = ''
@@ -73,7 +73,7 @@ test('a request without an answer is told "upgraded", and by which life (G4)', a
   t.ok(((await at.view()).slots.b?.inc ?? 0) > before, 'the next one has a higher number')
 })
 
-test('the old version takes back without a daemon, with a new number (A13 G5)', async (t) => {
+test('the old version takes back without a daemon, with a new number', async (t) => {
   const at = await served(t)
   const port = await at.port()
   await at.overlap('b', two)

@@ -27,7 +27,7 @@ function tags(dialect: LocalApp['hooks']['dialect']): ReadonlyMap<string, readon
   return map
 }
 
-test('of all exit codes 0 is done, 75 is later, and the rest is failure (S89) (C4)', (t) => {
+test('of all exit codes 0 is done, 75 is later, and the rest is failure (S89)', (t) => {
   const ours = tags('upswell')
   t.alike([ours.get('done'), ours.get('retry'), ours.get('absent')], [[0], [75], undefined])
   t.is(ours.get('failed')?.length, 254)

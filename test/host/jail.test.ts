@@ -8,6 +8,7 @@ import { isOtaError } from '../../lib/base/errors.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { findJail, runJailed, type Jail } from '../../lib/host/jail/jail.ts'
 import type { JailEnd, JailJob } from '../../lib/host/jail/job.ts'
+import { isIsolated } from '../../lib/host/netwatch/isolation.ts'
 
 const limits = {
   timeMs: 20_000,
@@ -85,10 +86,10 @@ test(
     try {
       for (const jail of found) {
         const connect = `require('net').connect(${port}, '127.0.0.1')
-        .on('connect', () => console.log('in')).on('error', (e) => console.log(e.code))
-      require('dns').lookup('example.org', (e) => console.log(e?.code ?? 'found'))`
+        .on('connect', () => console.log('in')).on('error', (e) => console.log(e.code))`
         const said = await inJail(jail, { argv: ['node', '-e', connect] })
-        t.absent(/\bin\b|found/.test(toText(said.output)))
+        t.ok(/^E[A-Z]+$/m.test(toText(said.output)), 'the connection fails')
+        t.ok(isIsolated(await shell(jail, 'cat /proc/net/dev')), 'no interface leads outside')
         const env = await shell(jail, 'env', { env: new Map([['GIVEN', 'a=b c']]) })
         const names = env.split('\n').map((line) => line.split('=')[0])
         const given = ['', 'GIVEN', 'PATH', 'PWD']
@@ -203,12 +204,12 @@ test('a jail dies with whoever started it', { skip }, async (t) => {
     const code = `import { findJail } from '${finder}'
       import { runJailed } from '${runner}'
       const { jail } = await findJail({ kinds: ['${kind}'] })
-      const script = 'echo up > /work/up; while :; do date +%N > /work/beat; sleep 0.02; done'
+      const script = 'while :; do date +%N > /work/beat; sleep 0.02; done'
       await runJailed(jail, { argv: ['sh', '-c', script], cwd: '/work', readOnly: [],
         writable: [{ path: '${work}', at: '/work' }], env: new Map(),
         limits: ${JSON.stringify(limits)} })`
     const child = spawn(process.execPath, ['--input-type=module', '-e', code], { stdio: 'inherit' })
-    while (!existsSync(join(work, 'up'))) await pause(20)
+    while (!existsSync(join(work, 'beat'))) await pause(20)
     child.kill('SIGKILL')
     await new Promise((resolve) => child.once('close', resolve))
     // the signal travels from process to process; then nothing beats any more
@@ -248,8 +249,11 @@ test('a jail that cannot be made is said, and nothing runs outside of one', asyn
   )
   const fooled = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
   t.is(fooled.tag === 'none' && fooled.why, 'unshare: what runs in it is not kept apart')
-  const [jail] = found
-  if (jail === undefined) return
+})
+
+test('a jail fails if a folder to mount is missing', { skip }, async (t) => {
+  const jail = found[0]!
+  const folder = await t.tmp()
   try {
     await inJail(jail, { argv: ['true'], readOnly: [{ path: join(folder, 'no'), at: '/no' }] })
     t.fail('a jail without what it shall show')

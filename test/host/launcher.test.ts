@@ -3,6 +3,7 @@ import { once } from 'node:events'
 import { mkdir, readdir, readFile } from 'node:fs/promises'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import test, { type TestContext } from 'brittle'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
@@ -117,20 +118,20 @@ test('an armed launcher takes back without a daemon', async (t) => {
   t.is(await ask(port), 'good')
 })
 
-test('a second launcher and a second daemon of one home are refused (LOCKED) (A9)', async (t) => {
+test('a second launcher and a second daemon of one home are refused (LOCKED)', async (t) => {
   const { path } = await home(t)
   await open(t, path)
   await t.exception(Conductor.open(path), /another daemon/)
-  const script = join(import.meta.dirname, 'launch.js')
+  const script = fileURLToPath(new URL('./launch.js', import.meta.url))
   const child = spawn(process.execPath, [script, path, ...idle], { stdio: 'ignore' })
   const [code] = await once(child, 'exit')
   t.is(code, 1)
 })
 
-test('of launchers that start at the same moment one has the home (A9)', async (t) => {
+test('of launchers that start at the same moment one has the home', async (t) => {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
-  const script = join(import.meta.dirname, 'launch.js')
+  const script = fileURLToPath(new URL('./launch.js', import.meta.url))
   const all = [1, 2, 3, 4].map(() =>
     spawn(process.execPath, [script, path, ...idle], { stdio: 'ignore' })
   )
@@ -173,11 +174,19 @@ test('a public port that is taken is a host cause, not the release', async (t) =
 test('processes that a killed launcher left behind are ended before anything starts', async (t) => {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
-  const here = import.meta.dirname
-  const daemon = [process.execPath, join(here, 'driver.js'), path, process.cwd()]
-  const child = spawn(process.execPath, [join(here, 'launch.js'), path, ...daemon], {
-    stdio: 'ignore'
-  })
+  const daemon = [
+    process.execPath,
+    fileURLToPath(new URL('./driver.js', import.meta.url)),
+    path,
+    process.cwd()
+  ]
+  const child = spawn(
+    process.execPath,
+    [fileURLToPath(new URL('./launch.js', import.meta.url)), path, ...daemon],
+    {
+      stdio: 'ignore'
+    }
+  )
   const pids = join(path, 'run', 'pids')
   for (;;) if ((await names(pids)).some((name) => name === 'a' || name === 'b')) break
   const noted = await Promise.all((await names(pids)).map(async (name) => await pidIn(pids, name)))

@@ -15,7 +15,7 @@ import { ShadowRoom, skip } from './shadows.ts'
 /** The package with the machine's own calls is optional: without it packets are only counted. */
 const noFull = skip || (await loadNative()) === null
 const hosts = { tcp: '192.0.2.7', udp: '192.0.2.8', ipv6: '[2001:db8::9]' }
-const asked = 'telemetry.example.org'
+const asked = 'telemetry.example.test'
 
 const wanted: Readonly<Record<string, readonly string[]>> = {
   tcp: [`tcp ${hosts.tcp}:443`],
@@ -107,12 +107,12 @@ test(
   { skip: noFull, timeout: 180_000 },
   async (t) => {
     const room = await ShadowRoom.open(await t.tmp())
-    const declared = { expect: ['tcp:*.example.org:443'] }
+    const declared = { expect: ['tcp:*.example.test:443'] }
     const { report } = await phone(room, 'named', { network: declared })
     t.is(report?.phoneHome, 'pass')
     t.alike(report?.unexpected, [])
     t.alike(report?.seen?.destinations.map(showDestination), wanted['named'], 'it is listed')
-    const other = await phone(room, 'named', { network: { expect: ['tcp:*.example.net:443'] } })
+    const other = await phone(room, 'named', { network: { expect: ['tcp:*.other.test:443'] } })
     t.is(other.report?.phoneHome, 'fail', 'another name')
     const from = await room.live('phoning-named', {})
     const next = { from: 'phoning', local: { env: { PHONE_KIND: 'dns' } } }
@@ -153,36 +153,36 @@ const dns = (host: string) => ({ proto: 'dns', host, port: 0 }) as const
 
 test('a destination is matched by name, by address, by block, and by nothing else', (t) => {
   const is = expects([
-    'tcp:*.example.org:443',
+    'tcp:*.example.test:443',
     'udp:10.0.0.0/8:*',
     'tcp:[2001:db8::]/32:80',
-    'tcp:Exact.example.net:*'
+    'tcp:Exact.other.test:*'
   ])
   const yes = [
-    tcp('a.example.org', 443),
-    dns('a.example.org'),
-    dns('exact.example.net'),
+    tcp('a.example.test', 443),
+    dns('a.example.test'),
+    dns('exact.other.test'),
     udp('10.9.8.7', 1),
     tcp('2001:db8::1', 80),
-    tcp('exact.example.net', 8080)
+    tcp('exact.other.test', 8080)
   ]
   const no = [
-    tcp('a.example.org', 80),
-    tcp('example.org', 443),
-    tcp('badexample.org', 443),
-    udp('a.example.org', 443),
-    udp('11.0.0.1', 1),
+    tcp('a.example.test', 80),
+    tcp('example.test', 443),
+    tcp('badexample.test', 443),
+    udp('a.example.test', 443),
+    udp('192.0.2.1', 1),
     tcp('10.0.0.1', 1),
-    tcp('2001:db9::1', 80),
-    dns('example.org'),
+    tcp('3fff::1', 80),
+    dns('example.test'),
     { proto: 'unix', host: '/run/x', port: 0 } as const
   ]
   for (const one of yes) t.ok(is(one), showDestination(one))
   for (const one of no) t.absent(is(one), showDestination(one))
   const dht = expects(['udp:dht'])
-  t.ok(dht(udp('8.8.8.8', 53)))
+  t.ok(dht(udp('192.0.2.53', 53)))
   t.absent(dht(dns('anything.example')), 'a swarm declares the names it asks for')
-  t.absent(dht(tcp('8.8.8.8', 53)))
+  t.absent(dht(tcp('192.0.2.53', 53)))
 })
 
 test('what was not seen whole is never passed, and a long list is cut and still fails', (t) => {

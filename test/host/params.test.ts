@@ -157,7 +157,7 @@ test('what must start anew does, and nothing else', async (t) => {
   t.alike(await bench.said(), third)
 })
 
-test('an upgrade that changes nothing works, and keeps the parameters (G7)', async (t) => {
+test('an upgrade that changes nothing works, and keeps the parameters', async (t) => {
   const bench = await Bench.open(t, {
     a: { greeting: 'hello' },
     b: { greeting: 'hi' },

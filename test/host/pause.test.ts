@@ -10,7 +10,7 @@ const skip = (await findJail()).tag === 'none'
 
 test(
   'a program that would leave nobody serving for longer than it says waits, and the old one serves',
-  { skip, timeout: 120_000 },
+  { skip },
   async (t) => {
     const folder = join(await t.tmp(), 'hasty')
     // No program starts in a hundredth of a second.

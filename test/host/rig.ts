@@ -2,6 +2,7 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
 import { dirname, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import type { Event } from '../../lib/cutover/events.ts'
 import type { SlotName } from '../../lib/cutover/state.ts'
 import { noLocalApp, makeRunSpec, readOtaJson, writeRunSpec } from '../../lib/host/app/runspec.ts'
@@ -15,10 +16,11 @@ import {
   type ProcessCommand
 } from '../../lib/host/app/processes.ts'
 import { Home } from '../../lib/host/files/home.ts'
+import { distPath } from '../tools/paths.ts'
 
 const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const idle = ['-e', 'setInterval(() => {}, 60000)']
-const launch = join(import.meta.dirname, 'launch.js')
+const launch = fileURLToPath(new URL('./launch.js', import.meta.url))
 
 /** Parts of `ota.json` that a test changes. */
 export type Change = Readonly<Record<string, unknown>>
@@ -206,9 +208,8 @@ export async function makeTree(tree: string, app: string, change: Change = {}): 
 
 /** The library an app of level 1 or 2 brings along, as `npm install` would put it. */
 async function vendor(tree: string): Promise<void> {
-  const root = resolve(import.meta.dirname, '../..')
   const folder = join(tree, 'node_modules', 'upswell')
-  const from = join(root, 'lib/app')
+  const from = distPath('lib/app')
   await mkdir(folder, { recursive: true })
   await cp(from, join(folder, 'app'), { recursive: true, filter: (path) => !path.endsWith('.ts') })
   const exports = { './app': './app/index.js' }

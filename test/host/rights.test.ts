@@ -12,6 +12,7 @@ import { dropRights, findMeans, whyNoProgram } from '../../lib/host/rights/drop.
 import { checkWay, giveFolder } from '../../lib/host/rights/folders.ts'
 import { limitsOf, noLimits, stricter, type Means } from '../../lib/host/rights/limits.ts'
 import { findUser } from '../../lib/host/rights/user.ts'
+import { skipTest } from '../tools/skip.ts'
 
 const isRoot = process.getuid?.() === 0
 const app = { name: 'app', uid: 4711, gid: 4712 }
@@ -154,7 +155,7 @@ test('rights are dropped before limits are set and before the program', (t) => {
 
 test('a program started so has no groups, no way to rights, and its limits', async (t) => {
   const real = await findMeans()
-  if (!isRoot || real.setpriv === null || real.prlimit === null) return t.comment('needs root')
+  if (!isRoot || real.setpriv === null || real.prlimit === null) return skipTest(t, 'needs root')
   const limits = { memory: 512 * 1024 * 1024, pids: null, nofile: 256 }
   const script = 'cat /proc/self/status; cat /proc/self/limits'
   const started = dropRights(['/bin/sh', '-c', script], { user: app, limits }, real)
@@ -211,7 +212,7 @@ test('root never goes through a link, nor past a folder that others may write', 
 })
 
 test('a folder is given to the app, and what lies in it stays whose it was', async (t) => {
-  if (!isRoot) return t.comment('needs root')
+  if (!isRoot) return skipTest(t, 'needs root')
   const home = await t.tmp()
   const path = join(home, 'gen')
   await mkdir(path)

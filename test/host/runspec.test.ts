@@ -24,7 +24,7 @@ const seconds = fc.integer({ min: 1, max: 900 })
 const size = fc.option(fc.integer({ min: 2 ** 20, max: 2 ** 30 }), { nil: undefined })
 const count = fc.option(fc.integer({ min: 16, max: 4_096 }), { nil: undefined })
 const words = fc.dictionary(fc.constantFrom('MODE', 'REGION', 'LEVEL'), fc.constantFrom('a', 'b'))
-const places = ['tcp:a.example.org:443', 'udp:dht', 'tcp:10.0.0.0/8:*']
+const places = ['tcp:a.example.test:443', 'udp:dht', 'tcp:10.0.0.0/8:*']
 
 const ports = fc.uniqueArray(fc.constantFrom('http', 'admin', 'mesh'), { minLength: 1 })
 
@@ -165,7 +165,7 @@ function least(a: number | null, b: number | null): number | null {
   return Math.min(a, b)
 }
 
-test('what an operator set survives every upgrade, row by row of the table (A2 C6)', (t) => {
+test('what an operator set survives every upgrade, row by row of the table', (t) => {
   const trial = fc.integer({ min: 0, max: 3_600_000 })
   fc.assert(
     fc.property(

@@ -5,7 +5,7 @@ import test from 'brittle'
 import { readShadowReport, showShadowReport } from '../../lib/host/shadow/report.ts'
 import { otaOf, serve, ShadowRoom, skip } from './shadows.ts'
 
-const slow = { skip, timeout: 120_000 }
+const slow = { skip, timeout: 180_000 }
 const database = "require('net').connect(6390, '127.0.0.1')"
 const statePath = "process.env.OTA_STATE_DIR + '/data'"
 

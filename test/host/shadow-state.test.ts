@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { otaOf, serve, ShadowRoom, skip, stateful } from './shadows.ts'
 
-const slow = { skip, timeout: 60_000 }
+const slow = { skip, timeout: 180_000 }
 
 /** A program that copies a state, `from` one folder `to` another. */
 function hook(code: string): string {

@@ -23,6 +23,7 @@ import { stayInJail } from '../../lib/host/jail/stay.ts'
 import { ownNode } from '../../lib/host/jail/own.ts'
 import { canOverlay, canReflink } from '../../lib/host/snapshot/ways.ts'
 import { jail, skip } from './shadows.ts'
+import { skipTest } from '../tools/skip.ts'
 
 const clock = realClock()
 
@@ -126,7 +127,7 @@ test(
 test('a layer over a stopped state takes every write of a jail', { skip }, async (t) => {
   const folder = await t.tmp()
   const from = lay(folder)
-  if (jail.tag === 'none' || !(await canOverlay(folder))) return t.comment('no layers here')
+  if (jail.tag === 'none' || !(await canOverlay(folder))) return skipTest(t, 'no layers here')
   truncateSync(join(from, 'a'), 64 * MIB)
   if (isRoot) {
     const other = await copyState(from, join(folder, 'other'), { still: true, ways: ['overlay'] })

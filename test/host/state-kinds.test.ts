@@ -33,7 +33,7 @@ function result(counts: Counts, schema: number): CheckResult {
 const stays = (): boolean => false
 const users = { users: {} }
 
-test('a check has to count every durable kind, no other, and find its own schema (G1)', (t) => {
+test('a check has to count every durable kind, no other, and find its own schema', (t) => {
   t.is(resultFault(side(users, { users: 3 })), null)
   t.is(resultFault(side(users, null)), null, 'there is no check')
   t.is(resultFault(side({ cache: { is: 'ephemeral' } }, {})), null)
@@ -63,7 +63,7 @@ test('kinds are compared by the rule of the version that declares the new state'
   t.is(lostKind(before, after('same', 2), stays), 'kind "users" counted 3 before and 2 after')
 })
 
-test('a kind that is nowhere any more is lost, unless it was named as one that goes (G2)', (t) => {
+test('a kind that is nowhere any more is lost, unless it was named as one that goes', (t) => {
   const before = side({ users: {}, index: {} }, { users: 3, index: 9 })
   const after = side(users, { users: 3 }, 2)
   t.is(lostKind(before, after, stays), 'kind "index" is neither kept nor retired')

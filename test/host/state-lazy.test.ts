@@ -4,10 +4,10 @@ import { Conductor } from './conductor.ts'
 import { Lab, skip, two } from './state-lab.ts'
 import { ask, daemon, home, local, upgraded } from './state-live.ts'
 
-const patient = { skip, timeout: 120_000 }
+const patient = { skip }
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve', joe: 'Joe' }
 
-test('a new version serves while its state is still being moved (G10)', patient, async (t) => {
+test('a new version serves while its state is still being moved', patient, async (t) => {
   const path = await home(t)
   const first = await Conductor.open(path, { local })
   await upgraded(first, 'stateful1')
@@ -35,7 +35,7 @@ test('a new version serves while its state is still being moved (G10)', patient,
   t.is(await ask(conductor, '/joe'), 'Joe')
 })
 
-test('equal state has one digest on all nodes after a migration (N6)', patient, async (t) => {
+test('equal state has one digest on all nodes after a migration', patient, async (t) => {
   const digestOf = async (known: Readonly<Record<string, string>>, app = 'stateful-2') => {
     const lab = await Lab.open(t)
     const from = await lab.first(known)

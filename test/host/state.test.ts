@@ -47,7 +47,7 @@ test('state goes from schema 1 over 2 to 3, every user with it', { skip }, async
   t.alike(readdirSync(join(lab.home.path, 'tmp')), ['app'], 'nothing is left behind')
 })
 
-test('a schema that a release does not go on from makes it not eligible (S50 G8)', async (t) => {
+test('a schema that a release does not go on from makes it not eligible (S50)', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(three, 'stateful-3')
@@ -58,7 +58,7 @@ test('a schema that a release does not go on from makes it not eligible (S50 G8)
   t.alike(await lab.prepare(2, two, from), { tag: 'failed', op: 2, reason: 'not-eligible' })
 })
 
-test('a release of the same schema runs on the same generation, and tree too (G7)', async (t) => {
+test('a release of the same schema runs on the same generation, and tree too', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(two, 'stateful-1')
@@ -71,7 +71,7 @@ test('a release of the same schema runs on the same generation, and tree too (G7
   t.alike(sealed, { tag: 'sealed', op: 2, gen: from.gen })
 })
 
-test('what was made is garbage until it is sealed, and no number comes twice (C5)', async (t) => {
+test('what was made is garbage until it is sealed, and no number comes twice', async (t) => {
   const lab = await Lab.open(t)
   const { gens } = lab.home
   const draft = { schema: 4, class: 'snapshot', from: '1-1', op: 7 } as const
@@ -167,7 +167,7 @@ test('an earlier state that nobody noted is kept as it is', async (t) => {
   t.is(await gens.fresh({ schema: 1, class: 'none', from: null, op: 1 }), '1-5', 'told again')
 })
 
-test('two upgrades in one second share no folder (S90 C1)', async (t) => {
+test('two upgrades in one second share no folder (S90)', async (t) => {
   const lab = await Lab.open(t)
   const { home } = lab
   const draft = { schema: 2, class: 'snapshot', from: '1-1' } as const

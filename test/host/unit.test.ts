@@ -8,6 +8,7 @@ import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { numericAddress } from '../../lib/host/unit/address.ts'
 import { isOutdatedUnit, isUnitOf, unitFiles, type UnitOf } from '../../lib/host/unit/unit.ts'
+import { skipTest } from '../tools/skip.ts'
 
 const demo: UnitOf = {
   name: 'demo',
@@ -118,7 +119,7 @@ test('a unit of an earlier version is replaceable unless it was edited', (t) => 
 
 test('systemd finds nothing wrong with them', async (t) => {
   const program = '/usr/bin/systemd-analyze'
-  if (!existsSync(program)) return t.comment('no systemd-analyze on this machine')
+  if (!existsSync(program)) return skipTest(t, 'no systemd-analyze on this machine')
   const root = await t.tmp()
   const ota = join(root, 'ota node')
   await writeFile(ota, '#!/bin/sh\n')

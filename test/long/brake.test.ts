@@ -16,6 +16,7 @@ import {
   until,
   sayTo as say
 } from '../e2e/world.ts'
+import { binPath } from '../tools/paths.ts'
 
 test(
   'a brake of one key reaches nodes, they say so, and a quorum lifts it',
@@ -128,7 +129,7 @@ async function freshnessOf(node: Member): Promise<unknown> {
 
 /** A command that runs until it is stopped; its pass phrase goes through descriptor 3. */
 function start(person: Person, args: readonly string[]) {
-  const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-publish.js')
+  const bin = binPath('ota-publish')
   const child = spawn(process.execPath, [bin, ...args, '--json'], {
     cwd: person.home,
     env: { ...process.env, ...environment(person) },

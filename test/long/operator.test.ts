@@ -71,35 +71,31 @@ test(
   }
 )
 
-test(
-  'a node that cannot run says why in a sentence, and exits by the table',
-  { timeout: 60_000 },
-  async (t) => {
-    const home = join(await t.tmp(), 'home')
-    await mkdir(home)
-    const nobody = await ota(['status', '--home', home], home)
-    t.is(nobody.exit, 75)
-    t.ok(nobody.stderr.includes('no daemon answers at'))
-    t.ok(nobody.stderr.includes('hint: start it with: ota-node run'))
-    const nameless = await ota(['run', '--home', home], home)
-    t.is(nameless.exit, 2)
-    t.ok(nameless.stderr.includes('error: no network is named'))
+test('a node that cannot run says why in a sentence, and exits by the table', async (t) => {
+  const home = join(await t.tmp(), 'home')
+  await mkdir(home)
+  const nobody = await ota(['status', '--home', home], home)
+  t.is(nobody.exit, 75)
+  t.ok(nobody.stderr.includes('no daemon answers at'))
+  t.ok(nobody.stderr.includes('hint: start it with: ota-node run'))
+  const nameless = await ota(['run', '--home', home], home)
+  t.is(nameless.exit, 2)
+  t.ok(nameless.stderr.includes('error: no network is named'))
 
-    const config = join(home, 'ota-node.toml')
-    for (const [text, sentence] of [
-      ['levle = "auto"\n', `levle (${config}:1): unknown key, did you mean "level"?`],
-      ['level = "always"\n', `level (${config}:1): `],
-      ['[swarm]\nport = 70000\n', `swarm.port (${config}:2): `],
-      ['network = [\n', `${config}:2 is no TOML: `],
-      ['network = "hello"\n', 'hello']
-    ] as const) {
-      await writeFile(config, text)
-      const ended = await ota(['run', '--home', home], home)
-      t.is(ended.exit, 2, text.trim())
-      t.ok(ended.stderr.includes(sentence), ended.stderr.split('\n')[0])
-    }
+  const config = join(home, 'ota-node.toml')
+  for (const [text, sentence] of [
+    ['levle = "auto"\n', `levle (${config}:1): unknown key, did you mean "level"?`],
+    ['level = "always"\n', `level (${config}:1): `],
+    ['[swarm]\nport = 70000\n', `swarm.port (${config}:2): `],
+    ['network = [\n', `${config}:2 is no TOML: `],
+    ['network = "hello"\n', 'hello']
+  ] as const) {
+    await writeFile(config, text)
+    const ended = await ota(['run', '--home', home], home)
+    t.is(ended.exit, 2, text.trim())
+    t.ok(ended.stderr.includes(sentence), ended.stderr.split('\n')[0])
   }
-)
+})
 
 async function ota(args: readonly string[], cwd: string): Promise<Ended> {
   return await run('ota-node', args, { cwd })

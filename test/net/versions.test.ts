@@ -25,7 +25,7 @@ const namedTo = ({ wire }: ActNode): Bytes | null => wire.behind()?.release ?? n
 const told = ({ events }: ActNode): boolean =>
   events.some(({ facts }) => 'code' in facts && facts.code === 'PROTOCOL_RANGE')
 
-test('S79 versions 1 and 2 live side by side, and 2 alone beside 1 (A12)', async (t) => {
+test('S79 versions 1 and 2 live side by side, and 2 alone beside 1', async (t) => {
   const knows = [first, release]
   const one = await actNode(t, network, { knows, versions: { low: 1, high: 1 } })
   const both = await actNode(t, network, { knows, peers: [addressOf(one)] })
@@ -51,7 +51,7 @@ test('S79 versions 1 and 2 live side by side, and 2 alone beside 1 (A12)', async
   t.is(rejects([...one.events, ...both.events, ...two.events]), 0)
 })
 
-test('S79 who runs an old one is told, judged anew later, never cut off (A12)', async (t) => {
+test('S79 who runs an old one is told, judged anew later, never cut off', async (t) => {
   const knows = [first, release, wireOf(second)]
   const now = { running: old }
   const ahead = await actNode(t, network, {

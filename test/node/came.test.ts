@@ -33,7 +33,7 @@ test('a release that nobody gave is fetched as soon as its bytes are here', asyn
   t.is(it.node.runs(), name)
 })
 
-test('several upgrades lie ready ahead, and a missing one is a clear stop (C7)', async (t) => {
+test('several upgrades lie ready ahead, and a missing one is a clear stop', async (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
   const [one, two, three, four] = [1, 2, 3, 4].map((seq) =>
     signRelease(network.id, makeRelease(network.id, { seq, label: `${seq}.0.0`, policy }))

@@ -22,7 +22,7 @@ function events(from: Decision | null, to: Decision): readonly unknown[][] {
   return changesOf(from, to).map(({ event, facts }) => [event, facts['release']])
 }
 
-test('a failed first install has no way back, and an operator is told by code (A7)', (t) => {
+test('a failed first install has no way back, and an operator is told by code', (t) => {
   const machine = new Machine()
   upgrade(machine, releaseA)
   t.alike(alarms(machine), [])

@@ -95,17 +95,13 @@ async function atDate(
 
 const patient = { timeout: 180_000 }
 
-test(
-  'a fleet that supports an era confirms its date, and switches at it (B1)',
-  patient,
-  async (t) => {
-    const boxes = await fleet(t, [true, true, true, false])
-    await live([boxes], 5)
-    t.alike(await phases(boxes), ['locked-in', 'locked-in', 'locked-in', 'locked-in'])
-    const after = await atDate(t, boxes, apps(true))
-    t.alike(await phases(after), ['active', 'active', 'active', 'active'])
-  }
-)
+test('a fleet that supports an era confirms its date, and switches at it', patient, async (t) => {
+  const boxes = await fleet(t, [true, true, true, false])
+  await live([boxes], 5)
+  t.alike(await phases(boxes), ['locked-in', 'locked-in', 'locked-in', 'locked-in'])
+  const after = await atDate(t, boxes, apps(true))
+  t.alike(await phases(after), ['active', 'active', 'active', 'active'])
+})
 
 test('S83: half a fleet that is cut off with its own kind confirms nothing', patient, async (t) => {
   const boxes = await fleet(t, [true, true, false, false])

@@ -92,7 +92,7 @@ const phaseOf = async (it: Box): Promise<string | undefined> =>
 
 const serves = (it: Box): boolean => Object.values(it.machine.slots).some((slot) => slot !== null)
 
-test('a node that supports the era switches at its date, and tells its app (M2)', async (t) => {
+test('a node that supports the era switches at its date, and tells its app', async (t) => {
   const apps = new Apps({ [nameOf(first)]: ['mesh-2'] })
   const it = await running(t, apps)
   await it.take(announced)
@@ -109,7 +109,7 @@ test('a node that supports the era switches at its date, and tells its app (M2)'
   t.alike(it.failures, [])
 })
 
-test('S80: one that lacks it is warned, stops at the date, catches up (M4 B3)', async (t) => {
+test('S80: one that lacks it is warned, stops at the date, catches up', async (t) => {
   const apps = new Apps({ [nameOf(first)]: [], [nameOf(second)]: ['mesh-2'] })
   const it = await running(t, apps)
   await it.take(announced, dated)
@@ -135,7 +135,7 @@ test('S80: one that lacks it is warned, stops at the date, catches up (M4 B3)', 
   t.alike(it.failures, [])
 })
 
-test('a restart across the date: it has begun before anything is started (C3)', async (t) => {
+test('a restart across the date: it has begun before anything is started', async (t) => {
   for (const supported of [true, false]) {
     const apps = new Apps({ [nameOf(first)]: supported ? ['mesh-2'] : [] })
     const before = await running(t, apps)
@@ -151,7 +151,7 @@ test('a restart across the date: it has begun before anything is started (C3)', 
   }
 })
 
-test('a release runs in the eras it names, and in no other (M1 M7)', async (t) => {
+test('a release runs in the eras it names, and in no other', async (t) => {
   const cases = [
     { supports: ['mesh-2'], says: [announced, dated], runs: true },
     { supports: ['mesh-1', 'mesh-2', 'mesh-3'], says: [announced, dated], runs: true },
@@ -176,7 +176,7 @@ test('a release runs in the eras it names, and in no other (M1 M7)', async (t) =
   }
 })
 
-test('a release without the old behaviour waits until the new one is in force (M3)', async (t) => {
+test('a release without the old behaviour waits until the new one is in force', async (t) => {
   const { policy: later } = readPolicyFile(
     { plan: 'small', requires: { eras: ['mesh-2'] } },
     { nodes: 1 }
@@ -195,7 +195,7 @@ test('a release without the old behaviour waits until the new one is in force (M
   t.is(it.node.runs(), nameOf(third))
 })
 
-test('every node can tell which share supports an era, without a server (M5)', async (t) => {
+test('every node can tell which share supports an era, without a server', async (t) => {
   const boxes: Box[] = []
   for (const [n, supports] of [['mesh-2'], ['mesh-2'], ['mesh-2'], []].entries()) {
     const apps = new Apps({ [nameOf(first)]: supports })

@@ -217,7 +217,7 @@ test('S47 a clock that is off holds, and is an alarm; set right, the node goes o
   t.is(it.node.runs(), nameOf(second))
 })
 
-test('a version that does not stay up is taken back, told and kept out (G6)', async (t) => {
+test('a version that does not stay up is taken back, told and kept out', async (t) => {
   const it = await running(t)
   it.machine.broken.add(nameOf(second))
   await it.take(second)

@@ -187,7 +187,7 @@ test('who asks first is asked once, also when the release does not ask', async (
   t.is(it.node.runs(), nameOf(second))
 })
 
-test('an own delay is drawn once: a restart neither shortens nor renews it (A3)', async (t) => {
+test('an own delay is drawn once: a restart neither shortens nor renews it', async (t) => {
   const wants = { jitterMs: 10 * DAY }
   const taken = async (restart: boolean): Promise<number> => {
     let it = await running(t, wants)

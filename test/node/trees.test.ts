@@ -217,7 +217,7 @@ async function replace(folder: string, lay: (path: string) => unknown): Promise<
   await lay(`${folder}/main.js`)
 }
 
-test('nodes on one host fetch a release once, and check it at each use (A4)', async (t) => {
+test('nodes on one host fetch a release once, and check it at each use', async (t) => {
   const shared = await t.tmp()
   const from = `${shared}/versions/${name(2)}`
   const signed = artifactOf(await packTree(disk, await writeTree(from, spec)))
@@ -236,7 +236,7 @@ test('nodes on one host fetch a release once, and check it at each use (A4)', as
   t.is(asked.length, 1, 'one byte is other there: it is fetched as ever')
 })
 
-test('what lies in another home is refused unless it is the signed tree (A4)', async (t) => {
+test('what lies in another home is refused unless it is the signed tree', async (t) => {
   const top = await t.tmp()
   const good = await packTree(disk, await writeTree(`${top}/good`, spec))
   const signed = artifactOf(good)

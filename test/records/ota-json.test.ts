@@ -70,7 +70,7 @@ const whole: Loose = {
   limits: { memory: 536_870_912, pids: 64, nofile: 4_096, disk: 2_147_483_648 },
   network: {
     policy: 'prefer',
-    expect: ['tcp:*.example.org:443', 'udp:10.0.0.0/8:*', 'udp:dht', 'tcp:[::1]/128:53']
+    expect: ['tcp:*.example.test:443', 'udp:10.0.0.0/8:*', 'udp:dht', 'tcp:[::1]/128:53']
   },
   responsibility: { from: 'app' },
   eras: ['mesh-2'],
@@ -211,7 +211,7 @@ test('every wrong type or range is refused with its path', (t) => {
     ['check.run', { check: { run: ['node', '/etc/check.js'] } }],
     ['check.timeout', { check: { run: ['node'], timeout: 1e9 } }],
     ['limits.pids', { limits: { pids: 0 } }],
-    ['network.expect[0]', { network: { expect: ['example.org'] } }],
+    ['network.expect[0]', { network: { expect: ['example.test'] } }],
     ['responsibility.fixed', { responsibility: { fixed: 101 } }],
     ['responsibility.from', { responsibility: {} }],
     ['responsibility.run', { responsibility: { from: 'app', run: ['x'] } }],

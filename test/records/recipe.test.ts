@@ -58,7 +58,7 @@ test('a recipe names its tools, steps, output, environment and dependencies', (t
   t.is(full.timeoutMs, 90_000)
 })
 
-test('a recipe that leaves anything open is refused by its place (N7)', (t) => {
+test('a recipe that leaves anything open is refused by its place', (t) => {
   const path = (more: object): unknown => ({ ...least, ...more })
   const dependency = (...dependencies: readonly object[]): unknown =>
     path({ ...vendored, dependencies })

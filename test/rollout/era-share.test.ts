@@ -8,7 +8,7 @@ function fleet(count: number, own: number, weight = 1): readonly Voice[] {
   return Array.from({ length: count }, (_, n) => ({ bits: n < own ? 0b1000 : 0b0100, weight }))
 }
 
-test('the share of an era follows from what nodes say, by weight (M5)', (t) => {
+test('the share of an era follows from what nodes say, by weight', (t) => {
   t.alike(shareOf(fleet(100, 95), 3, 100), { voices: 100, ppm: 950_000, leastPpm: 950_000 })
   t.is(shareOf(fleet(100, 95), 2, 100).ppm, 50_000, 'each era has its own bit')
   const heavy = [...fleet(1, 1, 9), ...fleet(1, 0)]
@@ -23,7 +23,7 @@ test('of a sample the share counts that 99 of 100 samples are above', (t) => {
   t.ok(shareOf(fleet(1_000, 1_000), 3, 100_000).leastPpm === PPM)
 })
 
-test('an era is ready after enough censuses in a row, and a silent hour begins anew (M5)', (t) => {
+test('an era is ready after enough censuses in a row, and a silent hour begins anew', (t) => {
   const plan = { bit: 3, thresholdPpm: 950_000, censuses: 3 }
   const [good, bad] = [fleet(100, 95), fleet(100, 94)]
   const ready = (...hours: readonly (readonly Voice[])[]): boolean => {

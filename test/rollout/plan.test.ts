@@ -33,7 +33,7 @@ const stages = (...shares: unknown[]) => ({
   stages: shares.map((share) => ({ share }))
 })
 
-test('the standard plan of 18 stages is the published list (A11)', (t) => {
+test('the standard plan of 18 stages is the published list', (t) => {
   t.alike(
     s18(),
     [

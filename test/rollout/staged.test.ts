@@ -66,7 +66,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
   t.alike([...tags].toSorted(), ['census', 'enrol', 'outcome', 'verdict'])
 })
 
-test('S68 a crashing release is halted in its first stage and undone (A11)', (t) => {
+test('S68 a crashing release is halted in its first stage and undone', (t) => {
   const { world, first } = fleet({ nodes: 200, behaves: () => 'crash' })
   const release = world.release(2, minutes(200))
   world.run(HOUR)

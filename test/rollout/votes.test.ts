@@ -48,7 +48,7 @@ function ballot(
 const said = ({ world }: Play) =>
   world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'votes')
 
-test('nobody starts before enough have voted for it (N8)', (t) => {
+test('nobody starts before enough have voted for it', (t) => {
   const it = play()
   const { world, release } = it
   world.run(HOUR)

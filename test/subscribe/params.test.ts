@@ -10,7 +10,7 @@ const otaJson = (params: object): string =>
   JSON.stringify({ ota: 1, name: 'app', start: ['node', 'x'], state: { class: 'none' }, params })
 
 test(
-  'a program has the parameters of what it runs, and never one against the schema (G7)',
+  'a program has the parameters of what it runs, and never one against the schema',
   patient,
   async (t) => {
     const world = await World.found(t)

@@ -3,11 +3,12 @@ import { fork, type ChildProcess } from 'node:child_process'
 import { mkdtemp, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import type { Order, Seen, Told } from './talk.ts'
 
 /** Nodes of the DHT that they find each other with: with fewer than four nobody is found. */
 const dhtNodes = 6
-const childFile = join(import.meta.dirname, 'child.js')
+const childFile = fileURLToPath(new URL('./child.js', import.meta.url))
 /** Processes that start at the same time: a machine that starts all at once starts none. */
 const startsAtOnce = 8
 

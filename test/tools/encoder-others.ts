@@ -1,7 +1,7 @@
 import { execFileSync, type ExecFileSyncOptionsWithStringEncoding } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { tmpdir } from 'node:os'
-import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 
 /**
  * Whether other Nodes encode as this one: `npm run test:encoder [-- 22 24]` gets them from npm,
@@ -9,7 +9,7 @@ import { join } from 'node:path'
  * could then not be made whole there.
  */
 const versions = process.argv.length > 2 ? process.argv.slice(2) : ['20', '22', '24']
-const here = join(import.meta.dirname, 'encoder-here.js')
+const here = fileURLToPath(new URL('./encoder-here.js', import.meta.url))
 const recorded = readFileSync('fixtures/encoder/encoder-1.json', 'utf8')
 
 const quiet: ExecFileSyncOptionsWithStringEncoding = {

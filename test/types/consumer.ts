@@ -1,13 +1,14 @@
 import { spawnSync } from 'node:child_process'
 import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import { repoRoot, distPath } from '../tools/paths.ts'
 
 /** A package as npm would install it, its types only, far from the types of this repository. */
 export function install(folder: string): void {
   const target = join(folder, 'node_modules', 'upswell')
   mkdirSync(join(target, 'dist'), { recursive: true })
   cpSync('package.json', join(target, 'package.json'))
-  cpSync(join(import.meta.dirname, '..', '..', 'lib'), join(target, 'dist', 'lib'), {
+  cpSync(distPath('lib'), join(target, 'dist', 'lib'), {
     recursive: true,
     filter: (path) => !path.endsWith('.js') && !path.endsWith('.map')
   })
@@ -29,7 +30,7 @@ export function install(folder: string): void {
 /** Compiles `source` there, as its author would. */
 export function compile(folder: string, source: string): { exit: number | null; output: string } {
   writeFileSync(join(folder, 'main.ts'), source)
-  const tsc = join(process.cwd(), 'node_modules', '.bin', 'tsc')
+  const tsc = join(repoRoot, 'node_modules', '.bin', 'tsc')
   const ended = spawnSync(tsc, ['-p', folder], { encoding: 'utf8' })
   return { exit: ended.status, output: ended.stdout }
 }

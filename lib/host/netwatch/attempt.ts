@@ -1,10 +1,20 @@
 import { createSocket } from 'node:dgram'
+import { readFileSync } from 'node:fs'
 import { Socket } from 'node:net'
+import { ourFolder } from '../jail/program.ts'
+import { isIsolated } from './isolation.ts'
 import { Watch } from './watch.ts'
 
 /** An address for examples (RFC 5737): nobody has it, and here nothing leaves anyway. */
 const nowhere = '203.0.113.1'
 const port = 9
+
+// Anywhere else, the probe would send a real packet and capture the host's traffic.
+const isInJail = import.meta.filename.startsWith(`${ourFolder}/`)
+if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
+  process.stderr.write('the egress probe runs only in the isolated network namespace of a jail\n')
+  process.exit(2)
+}
 
 /**
  * Program of the jail in which a machine is asked whether a network can be watched: sends one

@@ -2,6 +2,7 @@ import { appendFile, readdir, readFile } from 'node:fs/promises'
 import { createHash } from 'node:crypto'
 import { join } from 'node:path'
 import type { Outcome } from './cells.ts'
+import { distPath } from '../../tools/paths.ts'
 
 /** One finished row as a line of the file. */
 interface Row {
@@ -53,15 +54,14 @@ function absent(error: unknown): string {
   throw error
 }
 
-const top = join(import.meta.dirname, '..', '..', '..')
 const measured = ['lib/crowd', 'lib/rollout/gate', 'lib/rollout/plan', 'test/bench/gate']
 
 async function codeDigest(): Promise<string> {
   const hash = createHash('sha256')
   for (const folder of measured) {
-    const names = await readdir(join(top, folder))
+    const names = await readdir(distPath(folder))
     for (const name of names.filter((one) => one.endsWith('.js')).toSorted()) {
-      hash.update(await readFile(join(top, folder, name)))
+      hash.update(await readFile(join(distPath(folder), name)))
     }
   }
   return hash.digest('hex').slice(0, 16)

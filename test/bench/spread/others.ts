@@ -1,10 +1,11 @@
 import { mkdir, readFile, stat, writeFile } from 'node:fs/promises'
 import { basename, dirname, join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { limitMs, Meter, type Outcome, type Setting } from './contest.ts'
 import { Proc } from './proc.ts'
 import { torrentOf } from './torrent.ts'
 
-const plain = join(import.meta.dirname, 'plain.js')
+const plain = fileURLToPath(new URL('./plain.js', import.meta.url))
 const startMs = 60_000
 const trackerPort = 6_969
 
