@@ -60,7 +60,10 @@ export async function runBounded(
       clearTimeout(timer)
       resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, said })
     }
-    child.once('error', () => settle(127, null))
+    child.once('error', (error) => {
+      said = error.message
+      settle(127, null)
+    })
     child.once('close', settle)
     child.once('exit', (exit, signal) => {
       // what it left behind in its group ends with it, and what left its group is not waited for

@@ -13,6 +13,7 @@ import type { State } from '../cutover/state.ts'
 import type { JournalDraft } from '../records/journal-line.ts'
 import { LauncherClient } from './app/client.ts'
 import { Beside, type BesideCommand } from './beside.ts'
+import { FailureStore } from './diagnostics/failures.ts'
 import { CrashPoint } from './files/crash.ts'
 import { Home } from './files/home.ts'
 import { JournalFile, type Notes } from './files/journal-file.ts'
@@ -67,6 +68,7 @@ export interface MachineOptions {
  */
 export class Machine extends Life {
   readonly home: Home
+  readonly failures: FailureStore
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
@@ -94,8 +96,10 @@ export class Machine extends Life {
     this.#log = log
     this.#options = options
     this.home = new Home(disk, options.home, options.user ?? null)
+    const failures = new FailureStore(clock, disk, options.home)
+    this.failures = failures
     const renews = (): boolean => this.#renews
-    this.#files = new FilePerformer(disk, this.home, { ...options, renews, log })
+    this.#files = new FilePerformer(disk, this.home, { ...options, renews, log, failures })
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
@@ -206,6 +210,7 @@ export class Machine extends Life {
   protected async start(): Promise<void> {
     await this.home.prepare()
     this.own(await takeLock(join(this.home.path, 'lock')))
+    await this.own(this.failures).load()
     const nowMs = (): number => this.#clock.wallMs()
     const journal = await JournalFile.open(this.#disk, this.home.path, nowMs)
     this.#journal = journal
@@ -323,14 +328,15 @@ export class Machine extends Life {
   #makeBeside(): Beside {
     const [clock, disk, log] = [this.#clock, this.#disk, this.#log]
     const { means = shadowMeans(), local } = this.#options
-    const { home } = this
+    const { home, failures } = this
     const verify = async (release: string) => await this.#files.verifyInstalled(release)
     const emit = (event: Event): void => this.#emit(event)
-    const state = new StateWork(clock, disk, log, { home, local, jail: means.jail, verify })
+    const state = new StateWork(clock, disk, log, { ...means, home, local, verify, failures })
     const rehearsal = new Rehearsal(clock, disk, log, {
       ...means,
       home,
       state,
+      failures,
       verify,
       app: () => this.#freezer(),
       onEvent: emit

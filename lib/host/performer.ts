@@ -12,6 +12,8 @@ import type { Reason } from '../cutover/reasons.ts'
 import type { StateBefore } from '../records/ota-json/change.ts'
 import { encodePointer, type Pair, type Pointer } from '../records/pointer.ts'
 import { RuntimeCaches } from './files/runtime-caches.ts'
+import type { FailureRecorder } from './diagnostics/failures.ts'
+import { errnoOf } from './failure.ts'
 import type { Home } from './files/home.ts'
 import { environment, filler } from './app/environment.ts'
 import { isSameCode, layParams, restartForParams } from './app/params.ts'
@@ -26,7 +28,7 @@ import {
   type LocalApp,
   type RunSpec
 } from './app/runspec.ts'
-import { runLocalHook } from './state/local-hook.ts'
+import { hookFailure, runLocalHook } from './state/local-hook.ts'
 import { planOf } from './state/plan.ts'
 
 /** What the signed release says about its artifact for this platform. */
@@ -56,6 +58,7 @@ export interface FileOptions {
   readonly renews?: () => boolean
   /** Hears in words what a failure was; its reason alone is journaled. */
   readonly log?: Log
+  readonly failures?: FailureRecorder
   /** What else a tree must be to run here; rejects with `BAD_TREE`. Left out: nothing. */
   readonly check?: (tree: string) => Promise<void>
 }
@@ -87,6 +90,8 @@ export class FilePerformer {
       const { op, release } = command
       const message = error instanceof Error ? error.message : String(error)
       this.#options.log?.('release-refused', { release, reason, message })
+      const errno = error instanceof Error ? errnoOf(error.cause) : null
+      this.#options.failures?.record({ release, source: 'install', message, errno })
       if (command.tag === 'verify' && isOtaError(error, 'HASH_MISMATCH')) {
         await this.#home.discard(op)
         return { tag: 'hash-differs', op }
@@ -319,7 +324,11 @@ export class FilePerformer {
       OTA_FROM_RELEASE: prev?.release ?? '',
       OTA_STATE_DIR: this.#home.gens.path(prev?.gen ?? gen)
     }
-    return (await runLocalHook(this.#options.local().hooks, when, env)) === null
+    const failed = await runLocalHook(this.#options.local().hooks, when, env)
+    if (failed === null) return true
+    this.#options.log?.('hook-failed', { when, ...failed })
+    this.#options.failures?.record(hookFailure(release, when, failed))
+    return false
   }
 
   #expected(release: string): ReleaseFacts {

@@ -134,7 +134,7 @@ function blockedBy(
     op.phoneHome === 'require' && op.verdicts?.phoneHome !== 'pass' ? 'a look at its network' : null
   ].filter((one) => one !== null)
   const what = lacks.length === 0 ? 'a rehearsal' : lacks.join(' and ')
-  const text = `${what} is required, and this machine cannot do that: see ota-node doctor`
+  const text = `${what} is required, but was skipped or inconclusive: see ota-node doctor`
   return conditions.map((one) =>
     one.id === 'shadow' ? { id: one.id, ok: false, text, code: 'NOT_ELIGIBLE' } : one
   )

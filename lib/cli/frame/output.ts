@@ -14,6 +14,7 @@ export type Value =
 /** The two streams a program writes to. */
 export interface Sink {
   write(text: string): unknown
+  once?(event: 'error', listener: () => void): unknown
   readonly isTTY?: boolean | undefined
   /** Width of a terminal. */
   readonly columns?: number | undefined

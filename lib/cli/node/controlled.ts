@@ -1,5 +1,7 @@
 import { OtaError } from '../../base/errors.ts'
 import type { Controlled } from '../../control/api.ts'
+import type { Failure } from '../../host/diagnostics/failures.ts'
+import type { StatusView } from '../../node/views.ts'
 import type { Node } from '../../node/node.ts'
 import { parseChoice } from '../../rollout/assent/ballot.ts'
 import { fromName, toShortName } from '../../trust/names.ts'
@@ -22,14 +24,19 @@ export function controlledBy(
       const mirrors = around.mirrors.views()
       const status = await node.status()
       const names = { running: node.runs(), next: status.next?.release ?? null }
-      const machine = await around.machine(names)
+      const { failures: all = [], ...machine } = await around.machine(names)
+      const failures = currentFailures(all, status)
       const behind = behindOf(around)
       const self = await around.self()
-      return { ...status, slot: ownSlot(around), mirrors, behind, machine, self }
+      return { ...status, slot: ownSlot(around), mirrors, behind, machine, self, failures }
     },
     why: async (release) => {
       const view = await node.why(release)
-      return { ...view, params: await around.params(view.release, node.runs()) }
+      const running = node.runs()
+      const { shadow, failures: all = [] } = await around.machine({ running, next: view.release })
+      const current = release ? [] : currentFailures(all, await node.status())
+      const failures = all.filter((one) => one.release === view.release || current.includes(one))
+      return { ...view, params: await around.params(view.release, running), shadow, failures }
     },
     onEvent: (fn) => node.onEvent(fn),
     trust: async () => await trustOf(around),
@@ -42,6 +49,13 @@ export function controlledBy(
       return await obey(node, word, args)
     }
   }
+}
+
+/** Failures of the running release, the next one, and the quarantined one that failed last. */
+function currentFailures(all: readonly Failure[], status: StatusView): readonly Failure[] {
+  const { running, next, quarantine } = status
+  const last = all.findLast(({ release }) => quarantine.some((one) => one.release === release))
+  return all.filter(({ release }) => [running, next, last].some((one) => one?.release === release))
 }
 
 function ownSlot({ identity, authority, pool, clock }: Around): SlotView | null {

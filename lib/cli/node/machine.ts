@@ -1,5 +1,6 @@
 import type { Disk } from '../../base/ports.ts'
 import { readRunSpec } from '../../host/app/runspec.ts'
+import type { Failure } from '../../host/diagnostics/failures.ts'
 import { isGrouped } from '../../host/doctor/examine.ts'
 import type { Home } from '../../host/files/home.ts'
 import { findMeans } from '../../host/rights/drop.ts'
@@ -7,6 +8,7 @@ import { limitsOf, type LimitsView } from '../../host/rights/limits.ts'
 import type { AppUser } from '../../host/rights/user.ts'
 import { readShadowReport, showShadowReport } from '../../host/shadow/report.ts'
 import { paramsInForce, type ParamsInForce } from './params.ts'
+import { detailLines } from './words/failures.ts'
 
 /** What holds the app of this node, and what a shadow found of the release it is about. */
 export interface MachineView {
@@ -20,6 +22,8 @@ export interface MachineView {
   readonly limits: LimitsView | null
   /** The last shadow of the release under way, else of the one that runs; lines for people. */
   readonly shadow: readonly string[]
+  /** Recent failures on this machine, oldest first. */
+  readonly failures?: readonly Failure[]
   /** In force; null: the app takes none. */
   readonly params: ParamsInForce | null
 }
@@ -29,6 +33,7 @@ export interface MachineParts {
   readonly home: Home
   readonly user: AppUser | null
   readonly launcherPid: number
+  readonly failures: () => readonly Failure[]
   readonly configFault: () => string | null
 }
 
@@ -43,12 +48,11 @@ let known: ReturnType<typeof findMeans> | null = null
 
 /** Looks at the run spec, the means of this machine and the report. */
 export async function machineView(
-  { disk, home, user, launcherPid, configFault }: MachineParts,
+  { disk, home, user, launcherPid, configFault, failures }: MachineParts,
   names: MachineNames
 ): Promise<MachineView> {
   const { running, next } = names
   const about = next ?? running
-  const report = about === null ? null : await readShadowReport(disk, home.path, about)
   const spec = running === null ? null : await specOf(disk, home, running)
   const means = await (known ??= findMeans({ look: true }))
   const group = (await isGrouped(launcherPid)) ? home.path : null
@@ -57,9 +61,21 @@ export async function machineView(
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
     limits: spec === null ? null : limitsOf(spec.limits, { ...means, cgroup: group }, user),
-    shadow: report === null ? [] : showShadowReport(report),
+    shadow: about === null ? [] : await shadowLines(disk, home, about, next !== null),
+    failures: failures(),
     params: await paramsInForce(disk, home, running)
   }
+}
+
+/** `detailed` adds the output of an inconclusive shadow; a failed one is among the failures. */
+async function shadowLines(disk: Disk, home: Home, release: string, detailed: boolean) {
+  const report = await readShadowReport(disk, home.path, release)
+  if (report === null) {
+    const isOff = (await specOf(disk, home, release))?.shadow.policy === 'off'
+    return isOff ? ['shadow skipped: the release turns it off'] : []
+  }
+  const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
+  return [...showShadowReport(report), ...details]
 }
 
 async function specOf(disk: Disk, home: Home, release: string) {

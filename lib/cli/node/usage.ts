@@ -15,6 +15,7 @@ Look
   why [RELEASE]            why it is, or is not, installed here
   check                    ask the peers now
   history                  what this node did
+  logs [-f]                the app's output
   versions                 what the fleet runs
   metrics                  the state as Prometheus text
 

@@ -1,8 +1,10 @@
 import { DAY } from '../../base/units.ts'
 import type { MirrorView } from '../../feed/mirror/mirrors.ts'
+import type { Failure } from '../../host/diagnostics/failures.ts'
 import type { AssentView, ReleaseView, StatusView } from '../../node/views.ts'
 import { amount, escapeText, formatTime, table } from '../frame/text.ts'
 import { formatDuration } from '../frame/units.ts'
+import { failureRows } from './words/failures.ts'
 import { fetchText } from './words/fetch.ts'
 import { queuedText } from './words/queued.ts'
 import { sentenceOf } from './words/alarms.ts'
@@ -25,6 +27,8 @@ export interface NodeStatus extends StatusView {
   readonly behind?: BehindView | null
   /** What this machine holds the app to, and what the last shadow found; absent: not asked. */
   readonly machine?: MachineView
+  /** Older daemons omit it. */
+  readonly failures?: readonly Failure[]
   /** The daemon's own network; null: it is kept new by its package alone. */
   readonly self?: OwnView | null
 }
@@ -86,7 +90,7 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
   for (const code of codes) rows.push(['alarm', `${code}: ${sentenceOf(code)}`])
-  return table(rows)
+  return table([...rows, ...failureRows(view.failures)])
 }
 
 function quarantineText(one: StatusView['quarantine'][number], nowMs: number): string {

@@ -5,6 +5,25 @@ import { ifPossible } from '../failure.ts'
 const fileBytesMax = 4 * 1_048_576
 const filesKept = 3
 
+const tailBytes = 2_048
+
+/** The last bytes that one process printed. */
+export class OutputTail {
+  #bytes = new Uint8Array()
+
+  get text(): string {
+    return new TextDecoder().decode(this.#bytes)
+  }
+
+  write(bytes: Uint8Array): void {
+    const added = bytes.subarray(-tailBytes)
+    const joined = new Uint8Array(this.#bytes.length + added.length)
+    joined.set(this.#bytes)
+    joined.set(added, this.#bytes.length)
+    this.#bytes = joined.subarray(-tailBytes)
+  }
+}
+
 export interface OutputBounds {
   readonly fileBytesMax: number
   /** Older files beside the one in use. */

@@ -4,6 +4,7 @@ import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/reasons.ts'
 import { readRunSpec } from '../app/runspec.ts'
+import type { FailureRecorder } from '../diagnostics/failures.ts'
 import type { Home } from '../files/home.ts'
 import type { Jail, JailFound } from '../jail/jail.ts'
 import { reasonOf } from '../performer.ts'
@@ -24,6 +25,7 @@ type Asked<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag:
 
 export interface RehearsalOptions {
   readonly home: Home
+  readonly failures?: FailureRecorder
   /** Migrates and checks a copy: the part of whoever knows about state. */
   readonly state: Pick<StateWork, 'rehearse'>
   /** Hashes an installed tree again; a reason if it is not what was signed. */
@@ -110,6 +112,8 @@ export class Rehearsal {
     } catch (error) {
       const reason = reasonOf(error)
       if (reason === null || command.tag === 'end-shadow') throw error
+      const message = error instanceof Error ? error.message : reason
+      this.#at.failures?.record({ release: command.release, source: 'shadow', message })
       this.#log('rehearsal-failed', { op: command.op, what: command.tag, reason })
       return { tag: 'failed', op: command.op, reason }
     }
@@ -223,6 +227,9 @@ export class Rehearsal {
     if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
     const { shadow, phoneHome, inconclusive, why } = judged
     this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
+    if (judged.reason !== null) {
+      this.#at.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
+    }
     const home = this.#at.home.path
     await keepShadowReport(this.#disk, home, report)
     await dropShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))

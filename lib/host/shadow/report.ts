@@ -1,4 +1,4 @@
-import { join } from 'node:path'
+import { basename, join } from 'node:path'
 import * as v from 'valibot'
 import { fromText, toText } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -42,6 +42,15 @@ export async function readShadowReport(
   if (found?.type !== 'file' || found.size > bytesMax) return null
   const bytes = await disk.read(path)
   return bytes === null ? null : decode(toText(bytes))
+}
+
+/** All valid reports of a home. */
+export async function readShadowReports(disk: Disk, home: string): Promise<ShadowReport[]> {
+  const names = await disk.list(join(home, 'daemon', 'shadow'))
+  const reads = names.map(
+    async (name) => await readShadowReport(disk, home, basename(name, '.json'))
+  )
+  return (await Promise.all(reads)).filter((report) => report !== null)
 }
 
 /** Removes the reports of versions that are gone. */

@@ -174,7 +174,7 @@ async function byHook(
   const how = { signal: null, timedOut: late.aborted, overflowed: false, hasResult: null }
   const verdict = judgeHookExit({ ...how, exit: end.exit })
   if (verdict.tag !== 'done') {
-    const said = end.output.trim().split('\n').at(-1) ?? ''
+    const said = end.output.trim().slice(-1_024)
     const text = verdict.tag === 'failed' ? verdict.text : verdict.tag
     return no(`the hook that copies the state: ${text} ${said}`.trim())
   }

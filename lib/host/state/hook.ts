@@ -32,6 +32,7 @@ export interface HookJob {
 export interface HookOutcome {
   readonly verdict: HookVerdict
   readonly result: Bytes | null
+  readonly exitCode?: number | null
   /** The last it printed, for people. */
   readonly said: string
   /** It was ended for the room it took or found: see `Watch`. */
@@ -100,6 +101,7 @@ async function outcomeOf(
   return {
     verdict: judgeHookExit({ ...end, hasResult }),
     result,
+    exitCode: end.exit,
     said: toText(end.output).split('\n').slice(-20).join('\n').slice(-2_048),
     room: at.room
   }

@@ -1,6 +1,7 @@
 import type { LocalHooks } from '../app/runspec.ts'
 import { systemPath } from '../jail/places.ts'
 import { runBounded } from '../bounded.ts'
+import type { FailureInput } from '../diagnostics/failures.ts'
 import { judgeHookExit } from './exits.ts'
 
 /** What a hook that did not do its work said. */
@@ -9,6 +10,7 @@ export interface HookNo {
   readonly tag: 'retry' | 'failed'
   readonly text: string
   readonly said: string
+  readonly exitCode: number | null
 }
 
 /**
@@ -31,5 +33,11 @@ export async function runLocalHook(
   const verdict = judgeHookExit(end, hooks.dialect)
   if (verdict.tag === 'done' || verdict.tag === 'absent') return null
   const text = verdict.tag === 'retry' ? 'it asks for another try later' : verdict.text
-  return { tag: verdict.tag, text, said }
+  return { tag: verdict.tag, text, said, exitCode: end.exit }
+}
+
+/** A failed hook as `status` and `why` show it. */
+export function hookFailure(release: string, when: string, hook: HookNo): FailureInput {
+  const { text, said: output, exitCode } = hook
+  return { release, source: 'hook', message: `[hooks] ${when}: ${text}`, exitCode, output }
 }

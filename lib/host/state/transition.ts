@@ -14,7 +14,7 @@ import { jailUser } from '../jail/job.ts'
 import { giveOver } from '../jail/spawn.ts'
 import { copyState } from '../snapshot/copy.ts'
 import { digestOf, lostKind, resultFault, type Side } from './account.ts'
-import { runHook, type HookJob } from './hook.ts'
+import { runHook, type HookJob, type HookOutcome } from './hook.ts'
 import { freeOf } from './watch.ts'
 
 /** A version as its state is judged by it. */
@@ -49,6 +49,8 @@ export interface WayTools {
   readonly clock: Clock
   readonly log: Log
   readonly jail: Jail
+  /** Called after each hook that ran. */
+  readonly onHook?: (outcome: HookOutcome) => void
 }
 
 /**
@@ -192,7 +194,9 @@ class Walker {
       OTA_TO: String(after.ota.state.schema)
     }
     const { clock, jail } = this.#tools
-    return await runHook(clock, jail, { ...job, tree, limits, scratch, env })
+    const outcome = await runHook(clock, jail, { ...job, tree, limits, scratch, env })
+    this.#tools.onHook?.(outcome)
+    return outcome
   }
 
   #failed(reason: Reason, text: string, said = ''): WayEnd {

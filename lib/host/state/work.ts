@@ -7,11 +7,13 @@ import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/reasons.ts'
 import type { Pair } from '../../records/pointer.ts'
 import { readOtaJson, readRunSpec, type LocalApp } from '../app/runspec.ts'
+import type { FailureRecorder } from '../diagnostics/failures.ts'
 import { onDisk } from '../failure.ts'
 import type { Home } from '../files/home.ts'
 import type { Jail, JailFound } from '../jail/jail.ts'
 import { reasonOf } from '../performer.ts'
-import { runLocalHook } from './local-hook.ts'
+import type { HookOutcome } from './hook.ts'
+import { hookFailure, runLocalHook } from './local-hook.ts'
 import { goWay, type Version, type Way, type WayEnd } from './transition.ts'
 import { firstDifference } from './walk.ts'
 
@@ -19,6 +21,7 @@ export type StateCommand = Extract<Command, { tag: 'migrate' | 'down' }>
 
 export interface StateOptions {
   readonly home: Home
+  readonly failures?: FailureRecorder
   readonly local: () => LocalApp
   /** Asked once for each job: a machine may get one later. */
   readonly jail: () => Promise<JailFound>
@@ -51,7 +54,7 @@ export class StateWork {
       if (end.tag === 'failed') await this.#at.home.discardGens(op)
       return end
     } catch (error) {
-      const reason = this.#reasonOf(error)
+      const reason = this.#reasonOf(error, command.release)
       await this.#at.home.discardGens(op)
       return { tag: 'failed', op, reason }
     }
@@ -69,15 +72,17 @@ export class StateWork {
       if (end.tag === 'retry') return { tag: 'retry-later', op }
       return end.tag === 'failed' ? { tag: 'failed', op, reason: end.reason } : end.event
     } catch (error) {
-      return { tag: 'failed', op, reason: this.#reasonOf(error) }
+      return { tag: 'failed', op, reason: this.#reasonOf(error, release) }
     }
   }
 
   /** Says in words what went wrong; throws what is no failure of a disk, a jail or a release. */
-  #reasonOf(error: unknown): Reason {
+  #reasonOf(error: unknown, release: string): Reason {
     const reason = reasonOf(error)
     if (reason === null) throw error
-    this.#log('state-not-moved', { reason, text: isOtaError(error) ? error.message : '' })
+    const message = isOtaError(error) ? error.message : ''
+    this.#log('state-not-moved', { reason, text: message })
+    this.#at.failures?.record({ release, source: 'install', message })
     return reason
   }
 
@@ -98,19 +103,21 @@ export class StateWork {
     const startMs = this.#clock.steadyMs()
     const made = this.#at.home.rehearsed(op)
     const way = { down: false, before, after, old: copy, scratch: this.#at.home.stateWork(op) }
-    const end = await this.#way(jail, { ...way, made: moves ? await emptied(made) : null })
+    const end = await this.#way(jail, release, { ...way, made: moves ? await emptied(made) : null })
     if (end.tag !== 'done') return end
     const pauseMs = Math.round(this.#clock.steadyMs() - startMs)
     this.#log('rehearsed', { op, ms: pauseMs })
     if (!moves) return rehearsed
     const again = `${made}.again`
     try {
-      const second = await this.#way(jail, { ...way, made: await emptied(again) })
+      const second = await this.#way(jail, release, { ...way, made: await emptied(again) })
       if (second.tag !== 'done') return second
       const path = await firstDifference(made, again)
       if (path === null) return { tag: 'event', event: { ...rehearsed.event, pauseMs } }
       this.#log('state-not-moved', { reason: 'migrate', text: 'a second run differs', path })
-      return { tag: 'failed', reason: 'migrate', text: `a second run differs at "${path}"` }
+      const text = `a second run differs at "${path}"`
+      this.#at.failures?.record({ release, source: 'hook', message: `migrate: ${text}` })
+      return { tag: 'failed', reason: 'migrate', text }
     } finally {
       await onDisk('remove', again, async () => await rm(again, { recursive: true, force: true }))
     }
@@ -127,7 +134,7 @@ export class StateWork {
     const broken = await verify(release)
     if (broken !== null) return failed(broken)
     if (!(await this.#isAgreed({ op, release, from }))) return failed('hook')
-    return await this.#make(jail, { op, from, way: { down: false, before, after } })
+    return await this.#make(jail, { op, release, from, way: { down: false, before, after } })
   }
 
   /** By the program of the later version; else what was left, where its signers accept a loss. */
@@ -147,12 +154,12 @@ export class StateWork {
     if (jail === null) return { tag: 'failed', op, reason: 'unavailable' }
     const broken = await this.#at.verify(from.release)
     if (broken !== null) return { tag: 'failed', op, reason: broken }
-    return await this.#make(jail, { op, from, way })
+    return await this.#make(jail, { op, release: from.release, from, way })
   }
 
   async #make(
     jail: Jail,
-    { op, from, way }: { readonly op: number; readonly from: Pair; readonly way: Ends }
+    { op, release, from, way }: Asked & { readonly way: Ends }
   ): Promise<Event> {
     const { home } = this.#at
     const { gens } = home
@@ -161,7 +168,7 @@ export class StateWork {
     const { schema, class: kind } = way.after.ota.state
     const gen = await gens.make({ schema, class: kind, from: from.gen, op })
     const paths = { old: gens.path(from.gen), made: gens.path(gen), scratch: home.stateWork(op) }
-    const end = await this.#way(jail, { ...way, ...paths })
+    const end = await this.#way(jail, release, { ...way, ...paths })
     // on quiet state nobody waits for another try: the old version is served again at once
     if (end.tag === 'retry') return { tag: 'failed', op, reason: 'migrate' }
     if (end.tag === 'failed') return { tag: 'failed', op, reason: end.reason }
@@ -170,13 +177,21 @@ export class StateWork {
     } catch (error) {
       if (!isOtaError(error, 'BAD_TREE')) throw error
       this.#log('state-not-moved', { reason: 'migrate', text: error.message })
+      this.#at.failures?.record({ release, source: 'hook', message: error.message })
       return { tag: 'failed', op, reason: 'migrate' }
     }
     return { tag: 'sealed', op, gen }
   }
 
-  async #way(jail: Jail, way: Way): Promise<WayEnd> {
-    return await goWay({ clock: this.#clock, log: this.#log, jail }, way)
+  async #way(jail: Jail, release: string, way: Way): Promise<WayEnd> {
+    const hooks: HookOutcome[] = []
+    const onHook = (outcome: HookOutcome): void => void hooks.push(outcome)
+    const end = await goWay({ clock: this.#clock, log: this.#log, jail, onHook }, way)
+    if (end.tag === 'done') return end
+    const message = end.tag === 'retry' ? 'asked to be retried (exit code 75)' : end.text
+    const { exitCode, said: output } = hooks.at(-1) ?? {}
+    this.#at.failures?.record({ release, source: 'hook', message, exitCode, output })
+    return end
   }
 
   async #version(release: string): Promise<Version> {
@@ -198,8 +213,10 @@ export class StateWork {
     const env = { OTA_OP: String(op), OTA_RELEASE: release, OTA_FROM_RELEASE: from.release }
     const places = home.places(release, from.gen)
     const no = await runLocalHook(local().hooks, 'before', { ...env, OTA_STATE_DIR: places.state })
-    if (no !== null) this.#log('hook-failed', { when: 'before', ...no })
-    return no === null
+    if (no === null) return true
+    this.#log('hook-failed', { when: 'before', ...no })
+    this.#at.failures?.record(hookFailure(release, 'before', no))
+    return false
   }
 }
 

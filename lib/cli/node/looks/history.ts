@@ -2,6 +2,7 @@ import { unreachable } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
 import { EDGES } from '../../../cutover/edges/names.ts'
+import { shadowOutcome, type ShadowReport } from '../../../host/shadow/report.ts'
 import type { JournalLine } from '../../../records/journal-line.ts'
 import { decodeJournal } from '../../../records/journal.ts'
 import { reasonText } from '../words/reasons.ts'
@@ -24,9 +25,9 @@ const edges: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], string>> = {
   unpacked: 'its files are in place',
   waiting: 'ready, waits for its turn',
   go: 'its turn has come',
-  snapshot: 'rehearsal: the state to try it on is there',
-  migrated: 'rehearsal: the state fits',
-  shadow: 'rehearsal: it runs beside the old version',
+  snapshot: 'rehearsal: snapshot step',
+  migrated: 'rehearsal: migration step',
+  shadow: 'rehearsal: shadow step',
   checked: 'the rehearsal is over',
   shadowed: 'was tried in a shadow only, waits for its turn',
   cutover: 'the hand-over begins',
@@ -60,21 +61,36 @@ export function edgeText(edge: number): string | null {
 }
 
 /** A journal as people read it: notes of other rooms are left out, they are no deeds. */
-export function historyOf(bytes: Bytes): {
+export function historyOf(
+  bytes: Bytes,
+  reports: readonly ShadowReport[]
+): {
   readonly rows: readonly Deed[]
   readonly fault: Code | null
 } {
   const { lines, fault } = decodeJournal(bytes)
-  return { rows: lines.flatMap((line) => deedOf(line) ?? []), fault }
+  return { rows: lines.flatMap((line) => deedOf(line, reports) ?? []), fault }
 }
 
-function deedOf(line: JournalLine): Deed | null {
+/** The journal has one value for skipped and inconclusive; the report tells them apart. */
+function shadowText(
+  { op, verdicts }: Extract<JournalLine, { tag: 'edge' }>,
+  reports: readonly ShadowReport[]
+): string {
+  if (verdicts === null) return ''
+  const report = reports.find((one) => one.op === op)
+  if (verdicts.shadow === 'unavailable' && !report) return ': shadow skipped or inconclusive'
+  return `: shadow ${shadowOutcome(verdicts.shadow, report?.inconclusive ?? false)}`
+}
+
+function deedOf(line: JournalLine, reports: readonly ShadowReport[]): Deed | null {
   const { ts: atMs } = line
   switch (line.tag) {
     case 'edge': {
       const { release, edge, state, reason } = line
       const what = Object.hasOwn(EDGES, edge) ? EDGES[edge as keyof typeof EDGES] : `edge ${edge}`
-      const why = reason === null ? '' : `: ${reasonText(reason)}`
+      const shadow = what === 'checked' ? shadowText(line, reports) : ''
+      const why = reason === null ? shadow : `: ${reasonText(reason)}`
       return { atMs, release, what, text: `${edgeText(edge) ?? state}${why}` }
     }
     case 'exec':

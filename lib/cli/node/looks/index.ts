@@ -32,6 +32,23 @@ Example:
     run: async (context) => (await import('./look.ts')).history(context)
   },
   {
+    name: 'logs',
+    usage: `Usage: ota-node logs [-f] [-n COUNT] [--home DIR] [--json]
+
+Prints the app's stdout and stderr, also while no daemon runs. For the output of a failed shadow or
+hook, see ota-node why.
+
+  -f, --follow       keep printing new output, across upgrades and log rotation
+  -n, --lines COUNT  start with the last COUNT lines; default 100
+
+Example:
+    $ ota-node logs -n 20
+`,
+    flags: { follow: { type: 'switch', short: 'f' }, lines: { type: 'text', short: 'n' } },
+    args: { min: 0, max: 0, what: 'nothing' },
+    run: async (context) => (await import('./logs.ts')).logs(context)
+  },
+  {
     name: 'versions',
     usage: `Usage: ota-node versions [--home DIR] [--json]
 

@@ -2,6 +2,7 @@ import { join } from 'node:path'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import { callDaemon } from '../../../control/client.ts'
 import { realDisk } from '../../../host/disk.ts'
+import { readShadowReports } from '../../../host/shadow/report.ts'
 import type { Value } from '../../frame/output.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { escapeText, formatTime, table } from '../../frame/text.ts'
@@ -51,7 +52,7 @@ export async function history(context: Context): Promise<Outcome> {
       hint: 'name the home of a node that ran: --home DIR'
     })
   }
-  const { rows, fault } = historyOf(bytes)
+  const { rows, fault } = historyOf(bytes, await readShadowReports(realDisk(), homeOf(context)))
   const labelOf = await labels(homeOf(context))
   const named = rows.map((row) => ({ ...row, label: labelOf(row.release) }))
   const width = Math.max(0, ...named.map(({ label }) => escapeText(label).length))

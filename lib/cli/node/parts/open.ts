@@ -112,9 +112,10 @@ export async function openParts(ground: Ground, opening: Opening): Promise<Node>
 
 /** What holds the app of this machine, looked at when somebody asks. */
 function lookerAt(disk: Disk, machine: Machine, user: AppUser | null): Around['machine'] {
+  const failures = () => machine.failures.all
   const configFault = () => machine.configFault
   const seen = { disk, home: machine.home, user, launcherPid: process.ppid, configFault }
-  return async (names: MachineNames) => await machineView(seen, names)
+  return async (names: MachineNames) => await machineView({ ...seen, failures }, names)
 }
 
 /** Builds releases from their source; loaded where the operator asks for that. */

@@ -1,6 +1,8 @@
+import type { Failure } from '../../../host/diagnostics/failures.ts'
 import type { WhyView } from '../../../node/views.ts'
-import { escapeText } from '../../frame/text.ts'
+import { escapeText, table } from '../../frame/text.ts'
 import type { ParamsChange } from '../params.ts'
+import { failureRows, printable } from './failures.ts'
 import { changeLines } from './machine.ts'
 import { placeLines } from './place.ts'
 import { queuedText } from './queued.ts'
@@ -9,6 +11,9 @@ import { queuedText } from './queued.ts'
 export interface NodeWhy extends WhyView {
   /** Absent or null: it changes none, or nobody can say yet. */
   readonly params?: ParamsChange | null
+  /** The shadow report as lines. Older daemons omit this and `failures`. */
+  readonly shadow?: readonly string[]
+  readonly failures?: readonly Failure[]
 }
 
 /**
@@ -19,13 +24,15 @@ export function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): r
   const { conditions, params, queued } = view
   const next = queued === undefined ? [] : [`next: ${queuedText(queued)}`]
   const head = [escapeText(view.sentence), ...next, ...(params == null ? [] : changeLines(params))]
-  if (long) return [...head, ...grouped(conditions), ...placeLines(view)]
+  const shadow = (view.shadow ?? []).map((line, at) => `${at === 0 ? '' : '  '}${printable(line)}`)
+  const causes = [...shadow, ...table(failureRows(view.failures))]
+  if (long) return [...head, ...grouped(conditions), ...placeLines(view), ...causes]
   // What runs is past all that was never looked at.
   const isOpen = view.state === 'running' ? [false] : [false, null]
   const open = conditions.filter(({ ok }) => isOpen.some((one) => one === ok))
   const met = conditions.length - open.length
   const rest = met === 0 ? [] : [`  ok  ${met} more; --long lists them, and the place of this node`]
-  return [...head, ...grouped(open), ...rest]
+  return [...head, ...grouped(open), ...rest, ...causes]
 }
 
 /** One line a condition; those that nobody looked at yet stand together by their names. */

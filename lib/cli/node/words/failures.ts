@@ -1,0 +1,31 @@
+import { stripVTControlCharacters } from 'node:util'
+import type { Failure } from '../../../host/diagnostics/failures.ts'
+import { escapeText, formatTime } from '../../frame/text.ts'
+
+/** Enough for an error message followed by its stack trace. */
+const outputLinesMax = 30
+
+/** One line of app output without colours or other terminal controls. */
+export function printable(line: string): string {
+  const plain = stripVTControlCharacters(line).trimEnd().replaceAll('\t', '  ')
+  return plain.replaceAll(/[\p{Cc}\p{Cf}]/gu, escapeText)
+}
+
+/** A probe's answer and the last lines of output. */
+export function detailLines({ probe, output }: Pick<Failure, 'probe' | 'output'>): string[] {
+  const lines = output.split('\n').filter((line) => line.trim() !== '')
+  return [
+    ...(probe === null ? [] : [`probe: ${printable(probe)}`]),
+    ...lines.slice(-outputLinesMax).map((line) => `| ${printable(line)}`)
+  ]
+}
+
+/** Table rows for `status` and `why`. */
+export function failureRows(failures: readonly Failure[] = []): (readonly [string, string])[] {
+  return failures.flatMap((failure) => {
+    const { release, atMs, source, message, errno } = failure
+    const cause = errno === null || message.includes(errno) ? message : `${message} (${errno})`
+    const head = `${release.slice(0, 8)} ${source} at ${formatTime(atMs)}: ${printable(cause)}`
+    return [['failure', head] as const, ...detailLines(failure).map((line) => ['', line] as const)]
+  })
+}
