@@ -99,13 +99,17 @@ function restartedView({ restarted }: Remembered): StatusView['restarted'] {
   return restarted === null ? null : { atMs: restarted.atMs, state: restarted.state }
 }
 
-function appView({ slots, traffic }: LauncherView, state: State, nowMs: number): AppView | null {
+function appView(
+  { slots, traffic, hold }: LauncherView,
+  state: State,
+  nowMs: number
+): AppView | null {
   const slot = slots[state.live]
   if (slot === null) return null
   return {
     pid: slot.pid,
     restarts: slot.exits.length,
-    lost: traffic.a.lost + traffic.b.lost,
+    lost: traffic.a.lost + traffic.b.lost + (hold?.lost ?? 0),
     health: healthOf(state, nowMs),
     says: slot.word?.status || null
   }

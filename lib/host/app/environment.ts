@@ -17,6 +17,9 @@ export interface Places {
 /** What the launcher is asked to start. */
 export function spawnOrder(spec: RunSpec, gen: string, places: Places): SpawnOrder {
   const fill = filler(places)
+  const versions = spec.listen.flatMap(({ name, proxyProtocol }) =>
+    proxyProtocol === undefined ? [] : [[name, proxyProtocol] as const]
+  )
   return {
     release: spec.release,
     gen,
@@ -24,6 +27,7 @@ export function spawnOrder(spec: RunSpec, gen: string, places: Places): SpawnOrd
     env: { ...environment(places, spec), ...filled(spec.env, fill) },
     cwd: places.tree,
     ports: spec.proxy ? spec.listen.map(({ name }) => name) : [],
+    ...(versions.length > 0 && { proxyProtocol: Object.fromEntries(versions) }),
     signal: spec.signal
   }
 }

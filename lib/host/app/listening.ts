@@ -1,6 +1,7 @@
 import type { Log } from '../../base/ports.ts'
+import { clientAddressWarning } from '../../records/ota-json/client-address.ts'
 import type { Serving } from '../launcher/config.ts'
-import type { LauncherClient } from './client.ts'
+import { LauncherRefusal, type LauncherClient } from './client.ts'
 import { local } from './running.ts'
 import type { RunSpec } from './runspec.ts'
 
@@ -29,12 +30,26 @@ export class Listening {
       for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
       return
     }
-    for (const { name, address } of spec.listen) {
+    if (spec.listen.some((one) => one.proxyProtocol !== undefined)) await this.#checkProxyProtocol()
+    for (const { name, address, proxyProtocol } of spec.listen) {
       const asked = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
       const answer = await this.#client.request('listen', asked)
-      this.#addresses.set(name, String(answer['addr']))
-      this.#log('listening', { name, address: String(answer['addr']) })
+      const bound = String(answer['addr'])
+      this.#addresses.set(name, bound)
+      this.#log('listening', { name, address: bound })
+      const host = bound.slice(0, bound.lastIndexOf(':'))
+      const text = how === 'relay' ? clientAddressWarning({ name, host, proxyProtocol }) : null
+      if (text !== null) this.#log('client-address-hidden', { name, text })
     }
+  }
+
+  /** An older launcher sends no header: probes would pass, and clients could forge their own. */
+  async #checkProxyProtocol(): Promise<void> {
+    const view = await this.#client.request('list', {})
+    if (view['proxyProtocol'] === true) return
+    const message =
+      'the launcher is too old for proxyProtocol: update the package and restart ota-node'
+    throw new LauncherRefusal(message, 'ENOTSUP')
   }
 
   /** Where a process itself can be asked, by listen entry; `ports`: those it was given. */

@@ -1,8 +1,9 @@
-import { connect } from 'node:net'
+import { connect, type Socket } from 'node:net'
 import { unreachable } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
-import type { Probe } from '../../records/ota-json/types.ts'
+import type { Probe, ProxyProtocol } from '../../records/ota-json/types.ts'
 import { runBounded, type Ran } from '../bounded.ts'
+import { proxyHeader } from '../launcher/proxy-protocol.ts'
 import type { AppPrograms } from './programs.ts'
 
 /** How the process to be probed can be reached. */
@@ -43,7 +44,7 @@ export async function probeFailure(
     case 'http': {
       const address = at.addresses[probe.listen] ?? probe.listen
       const http = probe.tag === 'http' ? probe : null
-      const failure = await socketFailure(address, http, timeoutMs)
+      const failure = await socketFailure(address, probe, timeoutMs)
       const target = http === null ? `tcp ${address}` : `GET ${address}${http.path}`
       return failure === null ? null : `${target}: ${failure}`
     }
@@ -68,9 +69,10 @@ export function commandFailure({ end, said }: Ran): string | null {
 
 async function socketFailure(
   address: string,
-  http: Extract<Probe, { tag: 'http' }> | null,
+  probe: Extract<Probe, { tag: 'http' | 'tcp' }>,
   timeoutMs: number
 ): Promise<string | null> {
+  const http = probe.tag === 'http' ? probe : null
   const [, host = '', port = ''] = /^\[?(.*?)\]?:(\d+)$/.exec(address) ?? []
   if (port === '') return 'unknown listen address'
   return await new Promise((resolve) => {
@@ -89,6 +91,7 @@ async function socketFailure(
     })
     socket.on('close', () => end('connection closed without an answer'))
     socket.on('connect', () => {
+      if (probe.proxyProtocol !== undefined) sendProxyHeader(socket, probe.proxyProtocol)
       if (http === null) end(null)
       else socket.write(`GET ${http.path} HTTP/1.1\r\nHost: localhost\r\nConnection: close\r\n\r\n`)
     })
@@ -98,6 +101,13 @@ async function socketFailure(
       else if (answer.includes('\r\n')) bodyTimer ??= setTimeout(() => end(null), bodyWaitMs)
     })
   })
+}
+
+function sendProxyHeader(socket: Socket, version: ProxyProtocol): void {
+  const source = { address: socket.localAddress, port: socket.localPort }
+  const destination = { address: socket.remoteAddress, port: socket.remotePort }
+  const header = proxyHeader(version, source, destination)
+  if (header !== null) socket.write(header)
 }
 
 function responseFailure(answer: string, expected: number): string | null {

@@ -317,7 +317,8 @@ export class Processes {
     this.#stopProbing(slot)
     const { lingerMs, drainMaxMs } = spec ?? usualManners
     const graceMs = drain ? graceOf(spec ?? usualManners) : rollbackGraceOf(this.#running[slot])
-    this.#at.client.tell('end', { slot, drain: drain ? { lingerMs, drainMaxMs } : null, graceMs })
+    const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
+    this.#at.client.tell('end', { slot, drain: drain ? limits : null, graceMs })
   }
 
   #probe(slot: SlotName, ports: Readonly<Record<string, number>>): void {

@@ -4,7 +4,14 @@ import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { isReservedEnv } from '../../records/ota-json/argv.ts'
 import { decodeOtaJson } from '../../records/ota-json/decode.ts'
-import type { Argv, OtaJson, Probe, StateRules } from '../../records/ota-json/types.ts'
+import { defaultDrainMaxMs, defaultStallMaxMs } from '../../records/ota-json/serve.ts'
+import type {
+  Argv,
+  OtaJson,
+  Probe,
+  ProxyProtocol,
+  StateRules
+} from '../../records/ota-json/types.ts'
 import type { Insistence } from '../../cutover/state.ts'
 import { stopSignals, type SpawnOrder } from '../launcher/config.ts'
 
@@ -90,6 +97,7 @@ export interface RunSpec {
     readonly name: string
     readonly address: string
     readonly spares: number
+    readonly proxyProtocol?: ProxyProtocol
   }[]
   /** The launcher holds the addresses and passes connections on. */
   readonly proxy: boolean
@@ -108,6 +116,8 @@ export interface RunSpec {
   readonly observeMs: number
   readonly lingerMs: number
   readonly drainMaxMs: number
+  /** How long a drain may keep new clients waiting while no process serves. */
+  readonly stallMaxMs: number
   /** Null: not bounded. */
   readonly maxPauseMs: number | null
   readonly schema: number
@@ -198,7 +208,7 @@ export function meetRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
     stopTimeoutMs: ota.stop.timeoutMs,
     ...listening(ota, local),
-    probes: [health.probe, ...local.probes],
+    probes: [health.probe, ...local.probes].map((probe) => withProxyProtocol(probe, ota)),
     intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
     badForMs: health.badForMs,
     watchdogMs: health.watchdogMs,
@@ -215,6 +225,13 @@ export function meetRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
   }
 }
 
+/** A port that expects a PROXY protocol header also expects it from probes. */
+function withProxyProtocol(probe: Probe, { listen }: OtaJson): Probe {
+  if (probe.tag !== 'http' && probe.tag !== 'tcp') return probe
+  const proxyProtocol = listen.find(({ name }) => name === probe.listen)?.proxyProtocol
+  return proxyProtocol === undefined ? probe : { ...probe, proxyProtocol }
+}
+
 function responsibilityOf({ responsibility }: OtaJson): RunSpec['responsibility'] {
   if (responsibility.tag === 'fixed') return responsibility.value
   return responsibility.tag === 'app' ? 'app' : responsibility.run
@@ -226,10 +243,11 @@ function listening(
 ): Pick<RunSpec, 'listen' | 'proxy' | 'hold' | 'passes'> {
   const proxy = handover.proxy !== 'off' || local.handover === 'proxy'
   return {
-    listen: listen.map(({ name, host, port, spares }) => ({
+    listen: listen.map(({ name, host, port, spares, proxyProtocol }) => ({
       name,
       address: local.listen[name] ?? `${host.includes(':') ? `[${host}]` : host}:${port}`,
-      spares
+      spares,
+      ...(proxyProtocol !== undefined && { proxyProtocol })
     })),
     proxy,
     hold: handover.proxy === 'hold',
@@ -250,6 +268,7 @@ function handingOver(
   | 'observeMs'
   | 'lingerMs'
   | 'drainMaxMs'
+  | 'stallMaxMs'
   | 'maxPauseMs'
 > {
   const { handover } = ota
@@ -264,6 +283,7 @@ function handingOver(
     observeMs: Math.max(handover.observeMs, trialMs - handover.warmMs),
     lingerMs: local.lingerMs ?? handover.lingerMs,
     drainMaxMs: local.drainMaxMs ?? handover.drainMaxMs,
+    stallMaxMs: local.drainMaxMs ?? handover.stallMaxMs,
     maxPauseMs: handover.maxPauseMs
   }
 }
@@ -316,7 +336,11 @@ export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
     throw new OtaError('JOURNAL_NEWER', `"${path}" has another format than this version writes`)
   }
   // Written by `writeRunSpec` into a folder that only this node may write.
-  return { ...unsaid, ...(value as RunSpec) }
+  const spec = value as RunSpec
+  // An older file does not record whether `drainMax` was set; any value but the default was.
+  const stallMaxMs = spec.drainMaxMs === defaultDrainMaxMs ? defaultStallMaxMs : spec.drainMaxMs
+  const defaults: Partial<RunSpec> = { ...unsaid, stallMaxMs }
+  return { ...defaults, ...spec }
 }
 
 function judge(ota: OtaJson, facts: Facts): void {

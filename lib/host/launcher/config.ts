@@ -1,4 +1,5 @@
 import type { Backoff } from '../../cutover/keepalive.ts'
+import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../rights/limits.ts'
 import type { AppUser } from '../rights/user.ts'
 import type { HoldCounts } from './hold/proxy.ts'
@@ -63,6 +64,8 @@ export interface SpawnOrder {
   readonly signal: (typeof stopSignals)[number]
   /** With ports: requests wait while nobody serves. */
   readonly hold?: boolean
+  /** The ports that expect a PROXY protocol header, by name. */
+  readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
   /** Left out: level 0, live. */
   readonly pass?: Passing
   /** Left out: none. */
@@ -113,6 +116,8 @@ export interface LauncherView {
   readonly refused: number
   /** It knows the verb `renew`; one of an earlier version does not. */
   readonly renews?: true
+  /** It can send PROXY protocol headers; an older launcher cannot. */
+  readonly proxyProtocol?: true
   /** What the holding process did; null: there is none. */
   readonly hold?: HoldCounts | null
 }

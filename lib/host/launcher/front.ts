@@ -1,6 +1,7 @@
 import type { Serving } from './config.ts'
 import type { Target } from './link.ts'
 import { HoldKeeper } from './hold/keeper.ts'
+import type { Patience } from './patience.ts'
 import { Relay } from './relay.ts'
 import type { RawSocket } from './raw.ts'
 import { backlogUsual, sameAddress, Sockets } from './sockets.ts'
@@ -79,7 +80,8 @@ export class Front {
           : await this.#held(name, address, backlog)
       this.#addresses.set(name, actual)
       if (waitMs !== undefined) this.#hold.wait(waitMs)
-      if (how === 'hold' && this.#options.inCharge()?.serving !== 'pass') this.#holdOn(name)
+      const serving = this.#options.inCharge()?.serving
+      if (how === 'hold' && serving !== 'pass' && serving !== 'relay') this.#holdOn(name)
       return actual
     })
   }
@@ -99,8 +101,11 @@ export class Front {
   async turn(): Promise<void> {
     const { failed, inCharge } = this.#options
     const now = inCharge()
-    if (now?.serving === 'hold') this.#hold.flow(now.key, now.target.ports)
-    else await this.#hold.hold()
+    if (now !== null) this.#relay.endStall()
+    // After a change from `hold` to `bytes` the holding process still has clients to serve.
+    if (now?.serving === 'hold' || now?.serving === 'relay') {
+      this.#hold.flow(now.key, plainPorts(now.target))
+    } else await this.#hold.hold()
     if (now === null || now.serving === 'none') return
     this.#inTurn(async () => await this.#arrange(now)).catch((error: unknown) => {
       if (!(error instanceof Error)) throw error
@@ -108,9 +113,10 @@ export class Front {
     })
   }
 
-  /** Resolves with the requests that the holding process cut off. */
-  async drain(key: string, drainMaxMs: number): Promise<number> {
-    return await this.#hold.drain(key, drainMaxMs)
+  /** Drains a process in both proxies; resolves with the number of requests cut off. */
+  async drain(key: string, target: Target, limits: Patience): Promise<number> {
+    const held = this.#hold.drain(key, limits)
+    return (await this.#relay.drain(target, limits)) + (await held)
   }
 
   /** Takes no more connections; the holding process ends with `stop`. */
@@ -185,4 +191,10 @@ export class Front {
     )
     return await now
   }
+}
+
+/** The ports that expect no PROXY protocol header. */
+function plainPorts({ ports, proxyProtocol = {} }: Target): Target['ports'] {
+  const plain = Object.entries(ports).filter(([name]) => !Object.hasOwn(proxyProtocol, name))
+  return Object.fromEntries(plain)
 }

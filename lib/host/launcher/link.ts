@@ -1,8 +1,12 @@
 import { connect, type Socket } from 'node:net'
+import type { ProxyProtocol } from '../../records/ota-json/types.ts'
+import { proxyHeader } from './proxy-protocol.ts'
 
 /** A running process that takes connections: its ports by name, and what passed. */
 export interface Target {
   readonly ports: Readonly<Record<string, number>>
+  /** The ports that expect a PROXY protocol header, by name. */
+  readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>> | undefined
   readonly links: Set<Link>
   readonly counts: { connections: number; lost: number }
   /** Whether this very process ever got a connection. */
@@ -13,6 +17,7 @@ export interface Target {
 export interface Way {
   readonly host: string
   readonly port: number
+  readonly proxyProtocol?: ProxyProtocol | undefined
 }
 
 export interface LinkOptions {
@@ -23,6 +28,8 @@ export interface LinkOptions {
   /** Time within which a connection must have found its target. */
   readonly findMs: number
   readonly refused: () => void
+  /** Called while the client waits because no process serves. */
+  readonly stalled: () => void
 }
 
 const retryMs = 20
@@ -46,6 +53,8 @@ export class Link {
   #bytesDown = 0
   #lastMs = 0
   #requestOpen = false
+  #requests = 0
+  #isClosing = false
   #isHeard = false
   #over = false
 
@@ -59,6 +68,16 @@ export class Link {
     this.#attempt()
   }
 
+  /** How often the client began to send: at the start, or after bytes from the app. */
+  get requests(): number {
+    return this.#requests
+  }
+
+  /** Lets the current response through, then closes instead of forwarding another request. */
+  cutAtNextRequest(): void {
+    this.#isClosing = true
+  }
+
   /**
    * Whether it can go: no byte passed for `quietMs` and no request waits for its answer. The first
    * request of a new connection may be late; another process can have it as well.
@@ -66,7 +85,8 @@ export class Link {
   isIdle(quietMs: number): boolean {
     const restsMs = performance.now() - this.#lastMs
     if (this.#isUnused) return this.#isElsewhere || restsMs >= Math.max(firstMs, quietMs)
-    return !this.#requestOpen && restsMs >= quietMs
+    // A response that waits for a slow client is still in progress.
+    return !this.#requestOpen && !this.#client.writableNeedDrain && restsMs >= quietMs
   }
 
   /** Nobody has said anything yet. */
@@ -92,7 +112,8 @@ export class Link {
       this.#upstream?.destroy()
       return
     }
-    const flowing = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0
+    const isRecent = performance.now() - this.#lastMs < flowingMs && this.#bytesDown > 0
+    const flowing = isRecent || this.#client.writableNeedDrain
     if (this.#target !== null && (this.#requestOpen || flowing)) this.#target.counts.lost++
     this.#requestOpen = false
     this.#client.end()
@@ -104,10 +125,12 @@ export class Link {
     const target = this.#options.target()
     const way = target === null ? null : this.#options.way(target)
     if (target === null || way === null) {
+      if (target === null) this.#options.stalled()
       this.#again()
       return
     }
-    const upstream = connect({ ...way, allowHalfOpen: true, noDelay: true })
+    const { host, port, proxyProtocol } = way
+    const upstream = connect({ host, port, allowHalfOpen: true, noDelay: true })
     this.#upstream = upstream
     let failed = false
     const fail = (): void => {
@@ -117,7 +140,19 @@ export class Link {
     }
     upstream.on('error', fail)
     upstream.on('close', fail)
-    upstream.once('connect', () => this.#join(target, upstream))
+    upstream.once('connect', () => {
+      if (proxyProtocol !== undefined) this.#sendHeader(proxyProtocol, upstream)
+      this.#join(target, upstream)
+    })
+  }
+
+  #sendHeader(version: ProxyProtocol, upstream: Socket): void {
+    const { remoteAddress, remotePort, localAddress, localPort } = this.#client
+    const source = { address: remoteAddress, port: remotePort }
+    const header = proxyHeader(version, source, { address: localAddress, port: localPort })
+    // The client is gone. Without its address the app would take its data for a local client's.
+    if (header === null) this.#finish()
+    else upstream.write(header)
   }
 
   #join(target: Target, upstream: Socket): void {
@@ -136,7 +171,10 @@ export class Link {
       this.#requestOpen = false
       if (!this.#client.write(bytes)) {
         upstream.pause()
-        this.#client.once('drain', () => upstream.resume())
+        this.#client.once('drain', () => {
+          this.#lastMs = performance.now()
+          upstream.resume()
+        })
       }
     })
     upstream.on('end', () => {
@@ -152,10 +190,17 @@ export class Link {
   #hear(): void {
     this.#isHeard = true
     this.#client.on('data', (bytes) => {
+      if (this.#over) return
       const upstream = this.#upstream
+      const isNewRequest = !this.#requestOpen
+      if (isNewRequest) this.#requests++
       this.#bytesUp += bytes.byteLength
       this.#lastMs = performance.now()
       this.#requestOpen = true
+      if (isNewRequest && this.#isClosing) {
+        this.cut()
+        return
+      }
       if (upstream?.write(bytes) !== false) return
       this.#client.pause()
       upstream.once('drain', () => this.#client.resume())

@@ -23,7 +23,6 @@ import { OutputLog } from './output.ts'
 import { endStrays } from './process-group.ts'
 import { forgetPid, livingPid, notePid } from './pids.ts'
 import { errnoOf, ifPossible } from '../failure.ts'
-import { drain } from './relay.ts'
 import { Rights } from './rights.ts'
 import { ControlServer } from './server.ts'
 import { AppSlot, type Ending } from './slot.ts'
@@ -179,10 +178,7 @@ export class Launcher {
       socket: (socket) => this.#front.descriptor(socket),
       output: (bytes) => this.#output?.write(bytes),
       dress: async (order) => await this.#rights.dress(name, order),
-      drain: async (target, how) => {
-        const held = this.#front.drain(name, how.drainMaxMs)
-        return (await drain(target, how)) + (await held)
-      },
+      drain: async (target, how) => await this.#front.drain(name, target, how),
       sweep: async () => await this.#rights.sweep(name),
       oom: async (signal) => await this.#rights.oom(name, signal),
       onExit: () => this.#takeBack(name),
@@ -387,6 +383,7 @@ export class Launcher {
       traffic: { a: a.traffic, b: b.traffic },
       refused: this.#front.refused,
       renews: true,
+      proxyProtocol: true,
       hold: this.#front.hold?.counts ?? null
     }
   }

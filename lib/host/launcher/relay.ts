@@ -1,10 +1,19 @@
 import { createServer, type Server } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
 import { Link, type Target, type Way } from './link.ts'
+import type { Patience } from './patience.ts'
 import { rawOfServer, type RawSocket } from './raw.ts'
 import { splitAddress } from './sockets.ts'
+import { busyCloseMs, drainLeftMs } from './stall.ts'
 
 /** A connection that has not found the app by then is given up; the app may be starting. */
 const findMs = 30_000
+/** A connection is busy if it started this many requests during the drain. */
+const busyRequests = 2
+/** On a busy connection, silence of this length is taken for the end of a response. */
+const busyGapMs = 50
+/** How long to look for such a gap before closing at the next request instead. */
+const gapSearchMs = 1_000
 
 /**
  * Public ports whose connections the launcher takes itself, byte by byte, to whoever is in charge
@@ -14,6 +23,8 @@ export class Relay {
   readonly #servers = new Map<string, Server>()
   readonly #public = new Map<string, Way>()
   readonly #target: () => Target | null
+  /** When the first client began to wait because no process serves. */
+  #stalledSinceMs: number | null = null
   refused = 0
 
   /** `target`: the process in charge at this moment, or null while connections have to wait. */
@@ -40,7 +51,8 @@ export class Relay {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
       const refused = (): void => void this.refused++
       const way = (target: Target): Way | null => this.#wayTo(name, target)
-      new Link(client, { target: this.#target, way, findMs, refused }).isIdle(0)
+      const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
+      new Link(client, { target: this.#target, way, findMs, refused, stalled }).isIdle(0)
     })
     await new Promise<void>((resolve, reject) => {
       server.once('error', reject)
@@ -62,13 +74,46 @@ export class Relay {
     this.#servers.delete(name)
   }
 
+  /** To be called when a process serves again. */
+  endStall(): void {
+    this.#stalledSinceMs = null
+  }
+
+  /**
+   * Closes the connections of a process: idle ones after `lingerMs`, busy ones between two requests
+   * once they keep new clients waiting, the rest at the deadline. Returns the requests cut off.
+   */
+  async drain(target: Target, limits: Patience): Promise<number> {
+    const { lingerMs } = limits
+    const startMs = performance.now()
+    const lostBefore = target.counts.lost
+    const requestsBefore = new Map([...target.links].map((link) => [link, link.requests]))
+    while (target.links.size > 0) {
+      const nowMs = performance.now()
+      const stalledMs = this.#stalledSinceMs === null ? null : nowMs - this.#stalledSinceMs
+      const leftMs = drainLeftMs(limits, nowMs - startMs, stalledMs)
+      const overdueMs = (stalledMs ?? 0) - busyCloseMs
+      // Near the deadline, prefer a short gap between requests to a cut inside one.
+      const quietMs = leftMs > lingerMs ? lingerMs : lingerMs / 10
+      for (const link of target.links) {
+        const isBusy = link.requests - (requestsBefore.get(link) ?? 0) >= busyRequests
+        const isInGap = isBusy && overdueMs >= 0 && link.isIdle(busyGapMs)
+        if (leftMs <= 0 || isInGap || link.isIdle(quietMs)) link.cut()
+        else if (isBusy && overdueMs >= gapSearchMs) link.cutAtNextRequest()
+      }
+      await sleep(overdueMs >= 0 ? 10 : Math.max(5, Math.min(100, lingerMs / 4)))
+    }
+    return target.counts.lost - lostBefore
+  }
+
   /**
    * The port of its own that a process was told; else it accepts at the public address itself, as
    * soon as nobody does so here: then connections that waited here go there as any other.
    */
-  #wayTo(name: string, { ports }: Target): Way | null {
+  #wayTo(name: string, { ports, proxyProtocol = {} }: Target): Way | null {
     const port = ports[name]
-    if (port !== undefined) return { host: '127.0.0.1', port }
+    const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
+    if (port !== undefined) return { host: '127.0.0.1', port, proxyProtocol: version }
     return this.#servers.has(name) ? null : (this.#public.get(name) ?? null)
   }
 }
@@ -76,28 +121,4 @@ export class Relay {
 /** Where this machine reaches a server of its own that listens there. */
 function loopbackOf(address: string): string {
   return address === '0.0.0.0' ? '127.0.0.1' : address === '::' ? '::1' : address
-}
-
-/**
- * Lets the connections of a process come to their end: those without a byte for `lingerMs` are
- * ended, one with a request under way is waited for until `drainMaxMs`. Resolves with the number of
- * requests cut off.
- */
-export async function drain(
-  target: Target,
-  { lingerMs, drainMaxMs }: { readonly lingerMs: number; readonly drainMaxMs: number }
-): Promise<number> {
-  const begun = performance.now()
-  const lostBefore = target.counts.lost
-  const lookMs = Math.max(5, Math.min(100, lingerMs / 4))
-  while (target.links.size > 0) {
-    const leftMs = drainMaxMs - (performance.now() - begun)
-    // Near the end a busy client is left between two requests rather than cut inside one.
-    const quietMs = leftMs > lingerMs ? lingerMs : lingerMs / 10
-    for (const link of target.links) if (leftMs <= 0 || link.isIdle(quietMs)) link.cut()
-    await new Promise((resolve) => {
-      setTimeout(resolve, lookMs)
-    })
-  }
-  return target.counts.lost - lostBefore
 }

@@ -3,7 +3,7 @@ import type { Socket } from 'node:net'
 import { backoffMs, noteExit } from '../../cutover/keepalive.ts'
 import { Channel } from './channel.ts'
 import type { LauncherNews, Serving, SlotView, SpawnOrder, Traffic } from './config.ts'
-import type { Link, Target } from './link.ts'
+import type { Target } from './link.ts'
 import { within, type Patience } from './patience.ts'
 import { forgetPid, notePid, signalGroup } from './pids.ts'
 import { freePort, someTaken } from './ports.ts'
@@ -256,7 +256,8 @@ export class AppSlot {
     this.#child = child
     this.#leader = child
     this.#tree = order.release
-    this.#target = { ports, links: new Set<Link>(), counts: this.#counts, served: false }
+    const { proxyProtocol } = order
+    this.#target = { ports, proxyProtocol, links: new Set(), counts: this.#counts, served: false }
     this.#status = 'up'
     child.once('error', (error: NodeJS.ErrnoException) => {
       if (child.pid === undefined) this.#failed(child, error.code ?? 'unknown')

@@ -17,6 +17,10 @@ function checkHandover({ handover, level, listen, state }: OtaJson, at: At): voi
   if (proxy !== 'off' && listen.length === 0) {
     at('handover').fail('proxy without a listen entry to pass on')
   }
+  if (proxy !== 'bytes' && listen.some((one) => one.proxyProtocol !== undefined)) {
+    const hint = 'set handover.proxy to "bytes", or remove proxyProtocol from listen'
+    at('handover').fail('proxyProtocol needs proxy "bytes"', hint)
+  }
   if (kind !== 'overlap') return
   if (level === 0 && proxy === 'off') {
     const hint = 'set handover.proxy to "bytes", or class to "exclusive"'

@@ -5,15 +5,20 @@ import type { Handover, Listen, OtaJson, Probe } from './types.ts'
 
 const DAY_S = 86_400
 
+export const defaultDrainMaxMs = 30_000
+export const defaultStallMaxMs = 10_000
+
 /** The ports of an app; at most 16. Throws `BAD_TREE`, as all of this file. */
 export function readListen(field: Field): readonly Listen[] {
   const listen = field.list(16).map((one): Listen => {
-    const at = one.object('name', 'proto', 'default', 'spares')
+    const at = one.object('name', 'proto', 'default', 'spares', 'proxyProtocol')
+    const proxyProtocol = at('proxyProtocol').or(null, (version) => version.oneOf('v1', 'v2'))
     return {
       name: at('name').text(32, namePattern),
       proto: at('proto').or('tcp', (proto) => proto.oneOf('tcp')),
       ...readAddress(at('default')),
-      spares: at('spares').or(0, (spares) => spares.integer(0, 64))
+      spares: at('spares').or(0, (spares) => spares.integer(0, 64)),
+      ...(proxyProtocol !== null && { proxyProtocol })
     }
   })
   const variables = new Set(listen.map(({ name }) => portVariable(name, 1)))
@@ -98,14 +103,18 @@ export function readHandover(field: Field): Handover {
     'maxPause',
     'proxy'
   )
+  const drainMaxMs = at('drainMax').or(null, (one) => one.seconds(0, 3_600))
+  const maxPauseMs = at('maxPause').or(null, (one) => one.seconds(0, 3_600))
   return {
     class: at('class').or('exclusive', (one) => one.oneOf('overlap', 'exclusive')),
     split: at('split').or(false, (one) => one.bool()),
     warmMs: at('warm').or(60_000, (one) => one.seconds(0, 3_600)),
     observeMs: at('observe').or(600_000, (one) => one.seconds(0, DAY_S)),
     lingerMs: at('linger').or(1_500, (one) => one.seconds(0, 600)),
-    drainMaxMs: at('drainMax').or(30_000, (one) => one.seconds(0, 3_600)),
-    maxPauseMs: at('maxPause').or(null, (one) => one.seconds(0, 3_600)),
+    drainMaxMs: drainMaxMs ?? defaultDrainMaxMs,
+    // The drain is part of the pause: leave half of it for the new version to start.
+    stallMaxMs: drainMaxMs ?? Math.min(defaultStallMaxMs, (maxPauseMs ?? Infinity) / 2),
+    maxPauseMs,
     proxy: at('proxy').or('off', (one) => one.oneOf('off', 'bytes', 'hold'))
   }
 }

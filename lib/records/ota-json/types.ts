@@ -1,6 +1,9 @@
 /** A program and its arguments, no shell; the program is a name on PATH or a path in the tree. */
 export type Argv = readonly string[]
 
+/** Version of the PROXY protocol: text or binary. */
+export type ProxyProtocol = 'v1' | 'v2'
+
 /**
  * How an app is asked whether it is well; addresses are of the app itself, never the public one.
  */
@@ -12,8 +15,10 @@ export type Probe =
       /** Begins with "/". */
       readonly path: string
       readonly expect: number
+      /** Copied from the `listen` entry when the run spec is made. */
+      readonly proxyProtocol?: ProxyProtocol
     }
-  | { readonly tag: 'tcp'; readonly listen: string }
+  | { readonly tag: 'tcp'; readonly listen: string; readonly proxyProtocol?: ProxyProtocol }
   | { readonly tag: 'command'; readonly run: Argv }
   /** Well if it has not ended for so long. */
   | { readonly tag: 'alive'; readonly aliveMs: number }
@@ -25,6 +30,8 @@ export interface Listen {
   readonly port: number
   /** Spare copies of the socket for an app that cannot pause accepting. */
   readonly spares: number
+  /** The byte proxy starts each connection with a header that gives the client's address. */
+  readonly proxyProtocol?: ProxyProtocol
 }
 
 export interface Hook {
@@ -45,6 +52,8 @@ export interface Handover {
   readonly observeMs: number
   readonly lingerMs: number
   readonly drainMaxMs: number
+  /** How long a drain may keep new clients waiting; equal to `drainMaxMs` if the file sets that. */
+  readonly stallMaxMs: number
   /** For how long an exclusive hand-over may leave nobody serving; null: as long as it takes. */
   readonly maxPauseMs: number | null
   readonly proxy: 'off' | 'bytes' | 'hold'

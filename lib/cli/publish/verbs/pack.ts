@@ -7,6 +7,7 @@ import { lastBases, namedBases, type Base, type Earlier } from '../../../publish
 import { makePatchCore, type PatchesMade } from '../../../publish/patches/make.ts'
 import type { MissingTree } from '../../../publish/patches/trees.ts'
 import { missingProgram } from '../../../publish/started.ts'
+import { clientAddressWarning } from '../../../records/ota-json/client-address.ts'
 import { checkOutput } from '../../frame/place.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
@@ -45,6 +46,10 @@ export async function pack(context: Context): Promise<Outcome> {
   const lint = [...(await findLint(desk.disk, folder, packed.pack.manifest)), ...patches.lint]
   const gone = missingProgram(packed.otaJson, packed.pack.manifest)
   if (gone !== null) out.warn(`ota.json starts ${escapeText(gone)}, which is not in the tree`)
+  const { handover, listen } = packed.otaJson
+  for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
+    if (warning !== null) out.warn(warning)
+  }
   // One word a file: what does not compress cannot be patched either.
   const said = new Set<string>()
   for (const one of lint) {

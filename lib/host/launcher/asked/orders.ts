@@ -1,3 +1,4 @@
+import type { ProxyProtocol } from '../../../records/ota-json/types.ts'
 import type { Limits } from '../../rights/limits.ts'
 import { stopSignals, type Passing, type Serving, type SpawnOrder } from '../config.ts'
 import { plain } from '../start.ts'
@@ -48,7 +49,9 @@ export function endingOf({ drain, graceMs }: Request): Ending {
   const fields = new Map<string, unknown>(Object.entries(drain ?? {}))
   const lingerMs = Number(fields.get('lingerMs') ?? 0)
   const drainMaxMs = Number(fields.get('drainMaxMs') ?? 0)
-  return { drain: drain === null ? null : { lingerMs, drainMaxMs }, graceMs: Number(graceMs) }
+  const stallMaxMs = fields.get('stallMaxMs')
+  const limits = { lingerMs, drainMaxMs, ...(typeof stallMaxMs === 'number' && { stallMaxMs }) }
+  return { drain: drain === null ? null : limits, graceMs: Number(graceMs) }
 }
 
 export function orderOf(run: unknown): SpawnOrder {
@@ -67,8 +70,18 @@ export function orderOf(run: unknown): SpawnOrder {
     signal: stopSignals.find((name) => name === fields['signal']) ?? 'SIGTERM',
     pass: passOf(fields['pass']),
     hold: fields['hold'] === true,
+    proxyProtocol: proxyProtocolOf(fields['proxyProtocol']),
     limits: limitsIn(fields['limits'])
   }
+}
+
+function proxyProtocolOf(value: unknown): Readonly<Record<string, ProxyProtocol>> {
+  const versions: Record<string, ProxyProtocol> = {}
+  for (const [name, version] of Object.entries(fieldsOf(value ?? {}, 'proxyProtocol'))) {
+    if (version !== 'v1' && version !== 'v2') throw new Error('unknown PROXY protocol version')
+    versions[name] = version
+  }
+  return versions
 }
 
 const spareMax = 64

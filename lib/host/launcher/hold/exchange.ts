@@ -1,146 +1,122 @@
-import { request as ask, type Agent } from 'node:http'
-import type { ClientRequest, IncomingMessage, ServerResponse } from 'node:http'
+import { STATUS_CODES } from 'node:http'
+import type { ClientRequest, IncomingMessage, OutgoingMessage, ServerResponse } from 'node:http'
+import { whenConnected, type Outcome, type Transfer, type TransferOptions } from './backend.ts'
+import { encodeHead, hasBody, pairsOf, responseHeaders, statusLine } from './headers.ts'
 
-/** Where a request goes. */
-export interface Way {
-  /** Names the process. */
-  readonly key: string
-  readonly port: number
-  /** Its connections to that process. */
-  readonly agent: Agent
-}
+/** The headers that `drain` of `upswell/app` sends; the incarnation number is unknown here. */
+const upgraded = { 'retry-after': '0', 'ota-upgraded': '0' }
+const empty = Buffer.alloc(0)
 
-export interface ExchangeOptions extends Way {
-  /** The process could not be reached, and no byte was sent. */
-  readonly onUnsent: () => void
-  readonly onEnd: (end: 'passed' | 'lost' | 'unsent' | 'left') => void
-}
-
-/** Headers that are between two neighbours, not between client and app. */
-const between: ReadonlySet<string> = new Set([
-  'connection',
-  'keep-alive',
-  'proxy-connection',
-  'upgrade',
-  'expect',
-  'te'
-])
-
-/** As `drain` of `upswell/app` says it; here nobody knows the number of a life. */
-const upgraded = {
-  connection: 'close',
-  'content-length': 0,
-  'retry-after': '0',
-  'ota-upgraded': 0
-}
-
-/** One request and its answer. */
-export class Exchange {
+/** Forwards one request and its response. */
+export class Exchange implements Transfer {
   readonly #request: IncomingMessage
   readonly #response: ServerResponse
-  readonly #options: ExchangeOptions
+  readonly #options: TransferOptions
   #upstream: ClientRequest | null = null
-  #over = false
+  #answer: IncomingMessage | null = null
+  #ended = false
 
-  constructor(request: IncomingMessage, response: ServerResponse, options: ExchangeOptions) {
+  constructor(request: IncomingMessage, response: ServerResponse, options: TransferOptions) {
     this.#request = request
     this.#response = response
     this.#options = options
   }
 
+  get isLongLived(): boolean {
+    return /^text\/event-stream/i.test(this.#answer?.headers['content-type'] ?? '')
+  }
+
+  get #isHttp11(): boolean {
+    return this.#request.httpVersion === '1.1'
+  }
+
   start(): void {
     const request = this.#request
     const response = this.#response
-    if (response.destroyed) {
+    if (request.socket.destroyed) {
       this.#end('left')
       return
     }
-    const upstream = ask({
-      host: '127.0.0.1',
-      port: this.#options.port,
-      method: request.method,
-      path: request.url,
-      headers: headersOf(request),
-      setHost: false,
-      agent: this.#options.agent
-    })
+    const upstream = this.#options.backend.request(this.#options.port, request, 'plain')
+    if (upstream === null) {
+      this.#fail('left', 400)
+      return
+    }
     this.#upstream = upstream
     let isSent = false
-    const send = (): void => {
+    whenConnected(upstream, () => {
       isSent = true
-      request.pipe(upstream)
-    }
-    upstream.on('socket', (socket) => {
-      socket.setNoDelay(true)
-      if (socket.connecting) socket.once('connect', send)
-      else send()
+      if (hasBody(request)) forwardBody(request, upstream)
+      else upstream.end()
     })
     upstream.on('error', () => {
-      if (isSent) this.#lose()
-      else if (this.#end('unsent')) this.#options.onUnsent()
+      if (!isSent) this.#end('unsent')
+      else if (this.#answer?.complete !== true) this.#fail('lost', 502)
     })
-    upstream.on('response', (answer) => this.#answer(answer))
-    response.once('close', () => {
-      // The client left, or it is all said.
-      if (!this.#over) upstream.destroy()
-      this.#end(response.writableFinished ? 'passed' : 'left')
+    upstream.on('information', (interim) => {
+      if (!this.#isHttp11) return
+      response.socket?.write(encodeHead(statusLine(interim), interim.rawHeaders))
     })
+    upstream.on('response', (answer) => this.#respond(answer))
+    response.on('close', this.#onClose)
   }
 
-  /** Ends it where it is: who has no answer yet is told that a later version is there. */
   cut(): void {
-    this.#over = true
-    this.#upstream?.destroy()
-    const response = this.#response
-    if (response.headersSent) response.destroy()
-    else response.writeHead(503, upgraded).end()
+    this.#fail('lost', 503, upgraded)
   }
 
-  #answer(answer: IncomingMessage): void {
+  readonly #onClose = (): void => {
+    this.#end(this.#response.writableFinished ? 'passed' : 'left')
+  }
+
+  #respond(answer: IncomingMessage): void {
     const response = this.#response
+    this.#answer = answer
+    answer.on('error', () => this.#fail('lost', 502))
     response.sendDate = false
-    response.writeHead(answer.statusCode ?? 502, answer.statusMessage, withoutBetween(answer))
-    answer.on('error', () => this.#lose())
-    answer.on('aborted', () => this.#lose())
-    answer.pipe(response)
+    const headers = responseHeaders(answer, this.#isHttp11)
+    try {
+      response.writeHead(answer.statusCode ?? 502, answer.statusMessage, headers)
+    } catch {
+      // Node parses some heads that it refuses to send, such as a status below 100.
+      this.#fail('lost', 502)
+      return
+    }
+    forwardBody(answer, response)
   }
 
-  #lose(): void {
-    if (!this.#end('lost')) return
+  #fail(outcome: Outcome, status: number, extra: Readonly<Record<string, string>> = {}): void {
+    if (!this.#end(outcome)) return
     const response = this.#response
-    if (response.headersSent) response.destroy()
-    else response.writeHead(502, { connection: 'close', 'content-length': '0' }).end()
+    if (!response.headersSent) {
+      const headers = { connection: 'close', 'content-length': '0', ...extra }
+      response.writeHead(status, STATUS_CODES[status], headers).end()
+      return
+    }
+    // An HTTP/1.0 client would take a normal close for the end of a complete body.
+    if (!this.#isHttp11) response.socket?.resetAndDestroy()
+    response.destroy()
   }
 
-  #end(how: 'passed' | 'lost' | 'unsent' | 'left'): boolean {
-    if (this.#over) return false
-    this.#over = true
-    this.#options.onEnd(how)
+  #end(outcome: Outcome): boolean {
+    if (this.#ended) return false
+    this.#ended = true
+    this.#response.off('close', this.#onClose)
+    this.#upstream?.destroy()
+    this.#options.onEnd(outcome)
     return true
   }
 }
 
-/** Bytes that the head of a request holds in memory, about. */
-export function sizeOf(request: IncomingMessage): number {
-  const heads = request.rawHeaders.reduce((sum, text) => sum + text.length + 4, 0)
-  return heads + (request.url?.length ?? 0)
-}
-
-/** Headers as they came, in their order and spelling, and who asked. */
-function headersOf(request: IncomingMessage): string[] {
-  const before = request.headers['x-forwarded-for']
-  const from = request.socket.remoteAddress ?? 'unknown'
-  const kept = withoutBetween(request).filter((_, index, all) => {
-    const name = all[index - (index % 2)] ?? ''
-    return name.toLowerCase() !== 'x-forwarded-for'
+/** Streams a body and its trailers. The head goes out alone only if no body arrived with it. */
+function forwardBody(from: IncomingMessage, to: OutgoingMessage): void {
+  from.on('end', () => {
+    if (from.rawTrailers.length > 0) to.addTrailers(pairsOf(from.rawTrailers))
   })
-  const chain = before === undefined ? from : `${String(before)}, ${from}`
-  return [...kept, 'X-Forwarded-For', chain, 'Connection', 'keep-alive']
-}
-
-function withoutBetween({ rawHeaders }: IncomingMessage): string[] {
-  return rawHeaders.filter((_, index, all) => {
-    const name = all[index - (index % 2)] ?? ''
-    return !between.has(name.toLowerCase())
+  from.pipe(to)
+  setImmediate(() => {
+    if (from.complete || from.readableDidRead || to.destroyed) return
+    // Unlike `flushHeaders`, an empty write does not re-encode header bytes as UTF-8.
+    to.write(empty)
   })
 }

@@ -4,6 +4,7 @@ import { runningNode } from '../own/running-node.ts'
 import { forgetPid, notePid } from '../pids.ts'
 import { isSystemError } from '../../failure.ts'
 import type { RawSocket } from '../raw.ts'
+import type { DrainLimits } from '../stall.ts'
 import type { HoldCounts } from './proxy.ts'
 
 const script = join(import.meta.dirname, 'main.js')
@@ -72,8 +73,8 @@ export class HoldKeeper {
   }
 
   /** Resolves with the requests that were cut off. */
-  async drain(key: string, drainMaxMs: number): Promise<number> {
-    return await this.#ask({ do: 'drain', key, drainMaxMs })
+  async drain(key: string, { drainMaxMs, stallMaxMs }: DrainLimits): Promise<number> {
+    return await this.#ask({ do: 'drain', key, drainMaxMs, stallMaxMs })
   }
 
   async #ask(question: object): Promise<number> {

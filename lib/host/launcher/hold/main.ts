@@ -31,7 +31,7 @@ process.on('message', (message: unknown, socket: unknown) => {
       proxy.flow({ key: String(key), ports: portsOf(ports) })
       break
     case 'drain':
-      void drain(String(key), Number(fields['drainMaxMs']), Number(fields['id']))
+      void drain(fields)
       break
     default:
   }
@@ -41,8 +41,8 @@ process.on('disconnect', () => process.exit(0))
 for (const signal of ['SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined)
 setInterval(tell, tellMs).unref()
 
-async function drain(key: string, drainMaxMs: number, id: number): Promise<void> {
-  const lost = await proxy.drain(key, drainMaxMs)
+async function drain({ key, drainMaxMs, stallMaxMs, id }: Record<string, unknown>): Promise<void> {
+  const lost = await proxy.drain(String(key), Number(drainMaxMs), Number(stallMaxMs ?? Infinity))
   tell()
   process.send?.({ drained: id, lost })
 }

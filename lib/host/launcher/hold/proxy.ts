@@ -1,14 +1,12 @@
-import {
-  Agent,
-  createServer,
-  type IncomingMessage,
-  type Server,
-  type ServerResponse
-} from 'node:http'
+import { createServer, type IncomingMessage, type Server, type ServerResponse } from 'node:http'
 import { Server as NetServer } from 'node:net'
-import type { Duplex } from 'node:stream'
-import { Exchange, sizeOf, type Way } from './exchange.ts'
-import { Tunnel } from './tunnel.ts'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { isDeepStrictEqual } from 'node:util'
+import { busyCloseMs, drainLeftMs } from '../stall.ts'
+import { Backend, type Outcome, type Transfer, type TransferOptions } from './backend.ts'
+import { Exchange } from './exchange.ts'
+import { encodeHead, headSize, isChunked, without } from './headers.ts'
+import { rejectUpgrade, Tunnel } from './tunnel.ts'
 
 /** What may wait while nobody serves; beyond it a request is turned away and counts as lost. */
 export interface HoldBounds {
@@ -36,28 +34,24 @@ export interface HoldCounts {
   readonly turnedAway: number
 }
 
-/** A request of which no byte was sent on. */
+/** A request that has not been sent to the app yet. */
 interface Entry {
   readonly name: string
-  readonly bytes: number
+  readonly request: IncomingMessage
+  /** Null for an upgrade request. */
+  readonly response: ServerResponse | null
   readonly sinceMs: number
-  readonly go: (way: Way) => void
-  readonly turnAway: () => void
 }
 
 interface Waiting extends Entry {
-  readonly timer: NodeJS.Timeout
-}
-
-/** Something of a client's that is on its way to a process. */
-interface Open {
-  cut(): void
+  readonly bytes: number
+  timer: NodeJS.Timeout
 }
 
 const clientIdleMs = 75_000
 const retryMs = 20
-/** A connection to the app is used again only while the app surely keeps it. */
-const agentOptions = { keepAlive: true, timeout: 1_000, scheduling: 'lifo' } as const
+/** Up to this much time spent waiting for a drain does not count against `HoldBounds.ms`. */
+const drainCreditMs = 30_000
 const bodyBytesMax = 65_536
 
 /**
@@ -67,11 +61,12 @@ const bodyBytesMax = 65_536
 export class HoldProxy {
   #bounds: HoldBounds
   readonly #servers = new Map<string, Server>()
-  readonly #open = new Map<string, Set<Open>>()
+  readonly #backends = new Map<string, Backend>()
   #queue: Waiting[] = []
   #queuedBytes = 0
-  #agent = new Agent(agentOptions)
-  #upstream: Upstream | null = null
+  #active: Backend | null = null
+  /** When a drain last kept requests waiting. */
+  #lastStallMs = 0
   #counts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
   constructor(bounds: HoldBounds = usualBounds) {
@@ -90,8 +85,20 @@ export class HoldProxy {
   /** A server for `name`, to be told what to listen on. */
   serve(name: string): Server {
     const server = createServer({ keepAliveTimeout: clientIdleMs, requestTimeout: 0 })
-    server.on('request', (request, response) => this.#take(name, request, response))
-    server.on('upgrade', (request, socket, head) => this.#tunnel(name, { request, socket, head }))
+    server.on('request', (request, response) => {
+      // Another listener has the address now: make the client reconnect.
+      if (!this.#servers.has(name)) response.shouldKeepAlive = false
+      this.#send({ name, request, response, sinceMs: performance.now() })
+    })
+    server.on('upgrade', (request, socket, head) => {
+      socket.unshift(head)
+      if (isChunked(request)) {
+        ignoreUpgrade(server, request)
+        return
+      }
+      socket.on('error', () => socket.destroy())
+      this.#send({ name, request, response: null, sinceMs: performance.now() })
+    })
     this.close(name)
     this.#servers.set(name, server)
     return server
@@ -109,21 +116,20 @@ export class HoldProxy {
    * over: the app may let go of what it holds.
    */
   async hold(settleMs: number): Promise<void> {
-    const key = this.#upstream?.key
-    this.#upstream = null
-    if (key === undefined) return
+    const backend = this.#active
+    this.#active = null
+    if (backend === null) return
     const until = performance.now() + settleMs
-    const isBusy = (): boolean => [...this.#opened(key)].some((one) => one instanceof Exchange)
-    while (isBusy() && performance.now() < until) await pause(2)
+    const isBusy = (): boolean => [...backend.transfers].some((one) => !one.isLongLived)
+    while (isBusy() && performance.now() < until) await sleep(2)
   }
 
-  /** From now on requests go to this process, those that waited first. */
-  flow(upstream: Upstream): void {
-    if (this.#upstream?.key !== upstream.key) {
-      this.#agent.destroy()
-      this.#agent = new Agent(agentOptions)
-    }
-    this.#upstream = upstream
+  /** Sends waiting and new requests to this process. Requests in flight stay where they are. */
+  flow({ key, ports }: Upstream): void {
+    const known = this.#backends.get(key)
+    const isSame = known !== undefined && isDeepStrictEqual(known.ports, ports)
+    this.#active = isSame ? known : new Backend(ports)
+    this.#backends.set(key, this.#active)
     const queue = this.#queue
     this.#queue = []
     this.#queuedBytes = 0
@@ -133,98 +139,91 @@ export class HoldProxy {
     }
   }
 
-  /** Resolves with the requests cut off, once nothing is on its way to a process any more. */
-  async drain(key: string, drainMaxMs: number): Promise<number> {
-    const open = this.#opened(key)
-    const until = performance.now() + drainMaxMs
-    while (open.size > 0 && performance.now() < until) await pause(5)
-    const left = open.size
-    this.#counts.lost += left
-    for (const one of open) one.cut()
-    open.clear()
-    return left
+  /** Waits for the transfers of a process to end, and returns how many of them were lost. */
+  async drain(key: string, drainMaxMs: number, stallMaxMs?: number): Promise<number> {
+    const backend = this.#backends.get(key)
+    if (backend === undefined) return 0
+    const lostBefore = backend.lost
+    const startMs = performance.now()
+    while (backend.transfers.size > 0) {
+      const nowMs = performance.now()
+      const oldest = this.#active === null ? this.#queue[0] : undefined
+      const stalledMs = oldest === undefined ? null : nowMs - oldest.sinceMs
+      if (stalledMs !== null) this.#lastStallMs = nowMs
+      if (drainLeftMs({ drainMaxMs, stallMaxMs }, nowMs - startMs, stalledMs) <= 0) break
+      if ((stalledMs ?? 0) >= busyCloseMs) {
+        for (const transfer of backend.transfers) if (transfer.isLongLived) transfer.cut()
+      }
+      await sleep(5)
+    }
+    backend.disconnect()
+    return backend.lost - lostBefore
   }
 
-  #take(name: string, request: IncomingMessage, response: ServerResponse): void {
-    const body = Number(request.headers['content-length'] ?? 0)
-    const isChunked = request.headers['transfer-encoding'] !== undefined
-    const bytes = sizeOf(request) + Math.min(isChunked ? bodyBytesMax : body, bodyBytesMax)
-    const sinceMs = performance.now()
-    const go = (way: Way): void => {
-      const open = this.#opened(way.key)
-      const exchange = new Exchange(request, response, {
-        ...way,
-        // No byte was sent: it may wait for another process.
-        onUnsent: () => this.#again({ name, bytes, sinceMs, go, turnAway }),
-        onEnd: (end) => {
-          open.delete(exchange)
-          if (end === 'lost') this.#counts.lost++
-          if (end === 'passed') this.#counts.passed++
-        }
-      })
-      open.add(exchange)
-      exchange.start()
+  #send(entry: Entry): void {
+    const backend = this.#active
+    const port = backend?.ports[entry.name]
+    if (backend === null) this.#wait(entry)
+    else if (port === undefined) this.#reject(entry)
+    else {
+      const onEnd = (outcome: Outcome): void => {
+        backend.transfers.delete(transfer)
+        this.#ended(entry, backend, outcome)
+      }
+      const transfer = transferOf(entry, { backend, port, onEnd })
+      backend.transfers.add(transfer)
+      transfer.start()
     }
-    const turnAway = (): void => {
-      this.#counts.turnedAway++
+  }
+
+  #ended(entry: Entry, backend: Backend, outcome: Outcome): void {
+    if (outcome === 'passed') this.#counts.passed++
+    else if (outcome === 'lost') {
       this.#counts.lost++
-      const headers = { 'retry-after': '1', connection: 'close', 'content-length': '0' }
-      if (!response.destroyed) response.writeHead(503, headers).end()
+      backend.lost++
+    } else if (outcome === 'unsent') {
+      const waiting = this.#wait(entry)
+      if (waiting !== null) setTimeout(() => this.#retry(waiting), retryMs)
     }
-    this.#enter({ name, bytes, sinceMs, go, turnAway })
   }
 
-  #tunnel(name: string, client: { request: IncomingMessage; socket: Duplex; head: Buffer }): void {
-    const sinceMs = performance.now()
-    const go = (way: Way): void => {
-      const open = this.#opened(way.key)
-      const tunnel = new Tunnel(client, way.port, (end) => {
-        open.delete(tunnel)
-        if (end === 'unsent') this.#again({ name, bytes: 0, sinceMs, go, turnAway })
-      })
-      open.add(tunnel)
-    }
-    const turnAway = (): void => {
-      this.#counts.turnedAway++
-      this.#counts.lost++
-      client.socket.end('HTTP/1.1 503 Service Unavailable\r\nconnection: close\r\n\r\n')
-    }
-    this.#enter({ name, bytes: sizeOf(client.request), sinceMs, go, turnAway })
-  }
-
-  #enter(entry: Entry): void {
-    if (this.#upstream === null) this.#wait(entry)
-    else this.#send(entry)
-  }
-
-  /** It reached nobody: it waits for whoever is in charge next, or asks the same one again. */
-  #again(entry: Entry): void {
-    const waiting = this.#wait(entry)
-    if (waiting !== null && this.#upstream !== null) setTimeout(() => this.#retry(waiting), retryMs)
+  #reject({ request, response }: Entry): void {
+    this.#counts.turnedAway++
+    this.#counts.lost++
+    const headers = { 'retry-after': '1', connection: 'close', 'content-length': '0' }
+    if (response === null) rejectUpgrade(request.socket, 503)
+    else if (!response.destroyed) response.writeHead(503, headers).end()
   }
 
   #wait(entry: Entry): Waiting | null {
-    const isOver = this.#queue.length >= this.#bounds.requests
-    const leftMs = this.#bounds.ms - (performance.now() - entry.sinceMs)
-    if (isOver || this.#queuedBytes + entry.bytes > this.#bounds.bytes || leftMs <= 0) {
-      entry.turnAway()
+    const bytes = queuedSize(entry.request)
+    const isFull = this.#queue.length >= this.#bounds.requests
+    const leftMs = this.#waitLeftMs(entry)
+    if (isFull || this.#queuedBytes + bytes > this.#bounds.bytes || leftMs <= 0) {
+      this.#reject(entry)
       return null
     }
     this.#counts.held++
-    this.#queuedBytes += entry.bytes
-    const waiting: Waiting = {
-      ...entry,
-      timer: setTimeout(() => {
-        this.#leave(waiting)
-        waiting.turnAway()
-      }, leftMs)
-    }
+    this.#queuedBytes += bytes
+    const timer = setTimeout(() => this.#expire(waiting), leftMs)
+    const waiting: Waiting = { ...entry, bytes, timer }
     this.#queue.push(waiting)
     return waiting
   }
 
+  #waitLeftMs({ sinceMs }: Entry): number {
+    const creditMs = Math.min(Math.max(0, this.#lastStallMs - sinceMs), drainCreditMs)
+    return sinceMs + creditMs + this.#bounds.ms - performance.now()
+  }
+
+  #expire(waiting: Waiting): void {
+    const leftMs = this.#waitLeftMs(waiting)
+    if (leftMs > 0) waiting.timer = setTimeout(() => this.#expire(waiting), leftMs)
+    else if (this.#leave(waiting)) this.#reject(waiting)
+  }
+
   #retry(waiting: Waiting): void {
-    if (this.#upstream === null || !this.#leave(waiting)) return
+    if (this.#active === null || !this.#leave(waiting)) return
     clearTimeout(waiting.timer)
     this.#send(waiting)
   }
@@ -236,28 +235,26 @@ export class HoldProxy {
     this.#queuedBytes -= waiting.bytes
     return true
   }
+}
 
-  #send({ name, go, turnAway }: Entry): void {
-    const upstream = this.#upstream
-    const port = upstream?.ports[name]
-    if (upstream === null || port === undefined) turnAway()
-    else go({ key: upstream.key, port, agent: this.#agent })
-  }
+function transferOf({ request, response }: Entry, options: TransferOptions): Transfer {
+  return response === null ? new Tunnel(request, options) : new Exchange(request, response, options)
+}
 
-  #opened(key: string): Set<Open> {
-    const found = this.#open.get(key) ?? new Set<Open>()
-    this.#open.set(key, found)
-    return found
-  }
+function queuedSize(request: IncomingMessage): number {
+  const body = isChunked(request) ? Infinity : Number(request.headers['content-length'] ?? 0)
+  return headSize(request) + Math.min(body, bodyBytesMax)
+}
+
+/** Parses a request again without `Upgrade`: only then does Node find the end of a chunked body. */
+function ignoreUpgrade(server: Server, request: IncomingMessage): void {
+  const { method, url, httpVersion, rawHeaders, socket } = request
+  const headers = without(rawHeaders, new Set(['upgrade']))
+  socket.unshift(encodeHead(`${method} ${url} HTTP/${httpVersion}`, headers))
+  server.emit('connection', socket)
 }
 
 /** Not `http.Server.close`, which ends idle connections between two requests. */
 function stopAccepting(server: Server): void {
   NetServer.prototype.close.call(server)
-}
-
-async function pause(ms: number): Promise<void> {
-  await new Promise((resolve) => {
-    setTimeout(resolve, ms)
-  })
 }
