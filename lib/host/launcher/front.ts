@@ -1,3 +1,4 @@
+import { SerialQueue } from '../../base/queue.ts'
 import type { Serving } from './config.ts'
 import type { Target } from './link.ts'
 import { HoldKeeper } from './hold/keeper.ts'
@@ -30,7 +31,7 @@ export class Front {
   readonly #relay: Relay
   readonly #hold: HoldKeeper
   readonly #addresses = new Map<string, string>()
-  #turn: Promise<void> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(options: FrontOptions) {
     this.#options = options
@@ -73,7 +74,7 @@ export class Front {
       readonly waitMs?: number | undefined
     }
   ): Promise<string> {
-    return await this.#inTurn(async () => {
+    return await this.#queue.run(async () => {
       const actual =
         how === 'relay'
           ? await this.#relayed(name, address, backlog)
@@ -107,10 +108,12 @@ export class Front {
       this.#hold.flow(now.key, plainPorts(now.target))
     } else await this.#hold.hold()
     if (now === null || now.serving === 'none') return
-    this.#inTurn(async () => await this.#arrange(now)).catch((error: unknown) => {
-      if (!(error instanceof Error)) throw error
-      failed(now.key, error)
-    })
+    this.#queue
+      .run(async () => await this.#arrange(now))
+      .catch((error: unknown) => {
+        if (!(error instanceof Error)) throw error
+        failed(now.key, error)
+      })
   }
 
   /** Drains a process in both proxies; resolves with the number of requests cut off. */
@@ -180,16 +183,6 @@ export class Front {
 
   #holdOn(name: string): void {
     this.#hold.open(name, () => this.#sockets.raw(name))
-  }
-
-  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const before = this.#turn
-    const now = before.then(work)
-    this.#turn = now.then(
-      () => undefined,
-      () => undefined
-    )
-    return await now
   }
 }
 

@@ -1,5 +1,6 @@
 import { closeSync, fstatSync, mkdirSync, openSync, renameSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
+import { errorCode } from '../../base/errors.ts'
 import { ifPossible } from '../failure.ts'
 
 const fileBytesMax = 4 * 1_048_576
@@ -57,7 +58,7 @@ export class OutputLog {
       const kept = bytes.subarray(Math.max(0, bytes.byteLength - this.#bounds.fileBytesMax))
       if (this.#file !== null) this.#bytes += writeSync(this.#file, kept)
     } catch (error) {
-      if (!(error instanceof Error && 'code' in error)) throw error
+      if (errorCode(error) === null) throw error
       this.close()
     }
   }
@@ -79,7 +80,7 @@ export class OutputLog {
       try {
         renameSync(from, `${this.#path}.${age + 1}`)
       } catch (error) {
-        if (!(error instanceof Error && 'code' in error && error.code === 'ENOENT')) throw error
+        if (errorCode(error) !== 'ENOENT') throw error
       }
     }
     this.#open()

@@ -1,5 +1,7 @@
 import type { ChildProcess } from 'node:child_process'
 import type { Socket } from 'node:net'
+import { setTimeout as sleep } from 'node:timers/promises'
+import { errorCode } from '../../base/errors.ts'
 import { backoffMs, noteExit } from '../../cutover/keepalive.ts'
 import { Channel } from './channel.ts'
 import type { LauncherNews, Serving, SlotView, SpawnOrder, Traffic } from './config.ts'
@@ -216,7 +218,7 @@ export class AppSlot {
     const lost = this.#options.drain(target, how)
     if (this.#channel?.send('OTA=drain') === true && this.#child !== null) {
       const gone = this.#whenGone()
-      await Promise.race([gone, later(how.lingerMs + how.drainMaxMs)])
+      await Promise.race([gone, sleep(how.lingerMs + how.drainMaxMs, undefined, { ref: false })])
     }
     return await lost
   }
@@ -362,7 +364,7 @@ export class AppSlot {
       await this.#spawn(this.#order)
     } catch (error) {
       if (!(error instanceof Error)) throw error
-      this.#failed(null, 'code' in error ? String(error.code) : 'unknown')
+      this.#failed(null, errorCode(error) ?? 'unknown')
     }
   }
 
@@ -381,10 +383,4 @@ export class AppSlot {
     this.#gone = []
     this.#exits = []
   }
-}
-
-async function later(ms: number): Promise<void> {
-  await new Promise((resolve) => {
-    setTimeout(resolve, ms).unref()
-  })
 }

@@ -1,5 +1,6 @@
 import { join } from 'node:path'
 import type { Clock, Disk, Log } from '../../base/ports.ts'
+import { SerialQueue } from '../../base/queue.ts'
 import type { Command } from '../../cutover/commands.ts'
 import type { Event } from '../../cutover/events.ts'
 import type { Reason } from '../../cutover/reasons.ts'
@@ -60,7 +61,7 @@ export class Rehearsal {
   readonly #at: RehearsalOptions
   #shown: (Shown & { readonly op: number }) | null = null
   #shadowing: Shadowing | null = null
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #queue = new SerialQueue()
 
   constructor(clock: Clock, disk: Disk, log: Log, options: RehearsalOptions) {
     this.#clock = clock
@@ -76,22 +77,15 @@ export class Rehearsal {
    */
   async perform(command: RehearsalCommand): Promise<Event | null> {
     if (command.tag === 'shadow') {
-      await this.#turn
+      await this.#queue.idle()
       return await this.#answer(command)
     }
-    return await this.#inTurn(async () => await this.#answer(command))
+    return await this.#queue.run(async () => await this.#answer(command))
   }
 
   /** Ends the shadow of an op and drops its copies; null: of whichever is there. */
   async end(op: number | null): Promise<void> {
-    await this.#inTurn(async () => await this.#drop(op))
-  }
-
-  async #inTurn<T>(work: () => Promise<T>): Promise<T> {
-    const mine = this.#turn.then(work)
-    // who comes next waits for the end, not for the success
-    this.#turn = mine.catch(() => undefined)
-    return await mine
+    await this.#queue.run(async () => await this.#drop(op))
   }
 
   async #answer(command: RehearsalCommand): Promise<Event | null> {
