@@ -5,7 +5,7 @@ import { isOtaError } from '../../lib/base/errors.ts'
 import type { NodeStatus } from '../../lib/cli/node/views.ts'
 import { callDaemon } from '../../lib/control/client.ts'
 import type { Shell } from '../install/shell.ts'
-import { freePort } from './ports.ts'
+import { reservePort } from '../tools/ports.ts'
 
 export interface ClusterNode {
   readonly home: string
@@ -41,7 +41,7 @@ export class Cluster {
     await shell.createNetwork()
     for (const slot of ['0', '1', '2']) {
       const home = join(shell.folder, `n${slot}`)
-      const port = await freePort()
+      const port = await reservePort()
       await shell.run('ota-node', 'join', 'fleet.invite', '--slot', slot, '--home', home)
       const user = appUser === null ? '' : `user = "${appUser}"\n`
       const config = `[app]\nlisten = ["main=tcp:127.0.0.1:${port}"]\n${user}`

@@ -5,7 +5,7 @@ import { findProgram, systemPath } from '../../lib/host/jail/places.ts'
 import { installInProject } from '../install/package.ts'
 import type { Shell } from '../install/shell.ts'
 import { httpClient, redisClient, type Client } from './clients.ts'
-import { freePort } from './ports.ts'
+import { reservePort } from '../tools/ports.ts'
 import { prune } from './prune.ts'
 
 /** A service under test. Its health probe must fail while the file `$FAULT_FILE` exists. */
@@ -40,7 +40,7 @@ async function requireProgram(name: string): Promise<string> {
 }
 
 async function web(shell: Shell): Promise<Service> {
-  const port = String(await freePort())
+  const port = String(await reservePort())
   const server = await requireProgram('redis-server')
   await shell.start('redis', server, '--bind', '127.0.0.1', '--port', port, '--save', '')
   return {
