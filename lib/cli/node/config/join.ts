@@ -3,6 +3,7 @@ import { equal, fromText, type Bytes } from '../../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
 import type { InviteFile } from '../../../records/people.ts'
+import { createHome } from '../../../host/rights/access.ts'
 import { checkInvite } from '../../../trust/invites.ts'
 import { formatJoin, parseJoin, type Join } from '../../../trust/join.ts'
 import { toShortName } from '../../../trust/names.ts'
@@ -47,6 +48,7 @@ export async function run(context: Context): Promise<Outcome> {
     ...(asked.invite === null ? [] : [`invite = ${JSON.stringify(asked.invite.path)}`]),
     ...(slot === null ? [] : [`slot = ${slot}`])
   ]
+  if (context.home !== null) await createHome(resolve(context.home))
   await disk.makeFolder(resolve(file, '..'))
   await disk.writeDurable(file, fromText(`${lines.join('\n')}\n`))
   context.out.result('join', data, `joined ${short}; start with: ${startWith(context)}`)
