@@ -58,6 +58,10 @@ test('a running release that is aborted is halted, and its user goes back', pati
   const world = await World.found(t)
   const first = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
   const second = await world.release(2, { 'index.html': 'two' }, { policy: atOnce })
+  // Gossip delivers releases in any order, so download both before checking the order of events.
+  const earlier = follow(t, world, { running: first.name })
+  while (earlier.releases().length < 2) await earlier.once('release')
+  await earlier.close()
   const subscription = follow(t, world, { running: first.name })
   const events = subscription[Symbol.asyncIterator]()
   t.is((await next(events, 'release')).release.id, first.name, 'older releases are told first')
