@@ -53,6 +53,10 @@ export class Exchange implements Transfer {
       if (!isSent) this.#end('unsent')
       else if (this.#answer?.complete !== true) this.#fail('lost', 502)
     })
+    // An unrequested 101 response closes the connection without an error.
+    upstream.on('close', () => {
+      if (this.#answer === null) this.#fail('lost', 502)
+    })
     upstream.on('information', (interim) => {
       if (!this.#isHttp11) return
       response.socket?.write(encodeHead(statusLine(interim), interim.rawHeaders))
