@@ -246,3 +246,21 @@ test('Ctrl-C ends pack at once, and nothing is left of it', async (t) => {
   t.alike(readdirSync(desk.file('home/work')), [])
   t.absent(existsSync(desk.file('r.pack')))
 })
+
+test('pack warns when the byte proxy hides client addresses', async (t) => {
+  const desk = new InsideDesk(await t.tmp())
+  desk.layBuild('build', '1.0.0')
+  const listen = [
+    { name: 'open', default: '0.0.0.0:6379' },
+    { name: 'local', default: '127.0.0.1:6380' },
+    { name: 'tagged', default: '0.0.0.0:6381', proxyProtocol: 'v2' }
+  ]
+  const ota = { ota: 1, name: 'db', start: ['db'], state: { class: 'none' }, listen }
+  writeFileSync(
+    desk.file('build/ota.json'),
+    JSON.stringify({ ...ota, handover: { proxy: 'bytes' } })
+  )
+  const { exit, stderr } = await desk.run('a', 'pack', 'file:build', '-o', 'file:db.pack')
+  t.is(exit, 0)
+  t.alike(stderr.match(/every client of "\w+"/g), ['every client of "open"'])
+})

@@ -23,7 +23,11 @@ export async function listen(t: TestContext, server: Server): Promise<number> {
 }
 
 /** A hold proxy that routes to `app` under the key `a`. */
-export async function holdFor(t: TestContext, app: Server, bounds?: HoldBounds): Promise<{ proxy: HoldProxy; port: number }> {
+export async function holdFor(
+  t: TestContext,
+  app: Server,
+  bounds?: HoldBounds
+): Promise<{ proxy: HoldProxy; port: number }> {
   const proxy = new HoldProxy(bounds)
   proxy.flow({ key: 'a', ports: { http: await listen(t, app) } })
   return { proxy, port: await listen(t, proxy.serve('http')) }
@@ -39,7 +43,12 @@ interface Relayed {
 /** A byte proxy that routes to `app`. */
 export async function relayFor(t: TestContext, app: Server): Promise<Relayed> {
   const ports = { tcp: await listen(t, app) }
-  const target: Target = { ports, links: new Set(), counts: { connections: 0, lost: 0 }, served: false }
+  const target: Target = {
+    ports,
+    links: new Set(),
+    counts: { connections: 0, lost: 0 },
+    served: false
+  }
   let routed: Target | null = target
   const relay = new Relay(() => routed)
   const address = await relay.open('tcp', '127.0.0.1:0', 16)

@@ -26,7 +26,9 @@ test('the stall limit applies only while a client waits, and yields to drainMax'
 test('bytes: busy connections close for a waiting client; a slow request finishes', async (t) => {
   const slowSockets: net.Socket[] = []
   const app = net.createServer((socket) => {
-    socket.on('data', (bytes) => String(bytes) === 'slow' ? slowSockets.push(socket) : socket.write(bytes))
+    socket.on('data', (bytes) =>
+      String(bytes) === 'slow' ? slowSockets.push(socket) : socket.write(bytes)
+    )
   })
   const { relay, port, target, route } = await relayFor(t, app)
   const slow = new RawClient(t, port, 'slow')
@@ -47,7 +49,10 @@ test('bytes: busy connections close for a waiting client; a slow request finishe
 })
 
 test('bytes: an unanswered request is cut at the stall limit', async (t) => {
-  const { relay, port, target, route } = await relayFor(t, net.createServer((socket) => socket.resume()))
+  const { relay, port, target, route } = await relayFor(
+    t,
+    net.createServer((socket) => socket.resume())
+  )
   const blocked = new RawClient(t, port, 'block')
   await until(() => [...target.links].some((link) => link.requests === 1))
   route(null)
@@ -65,7 +70,10 @@ test('hold: an event stream closes for a waiting client, which outlasts the drai
     if (url === '/slow') pending.push(response)
     else response.writeHead(200, { 'content-type': 'text/event-stream' }).flushHeaders()
   })
-  const next = await listen(t, createServer((_, response) => response.end('next')))
+  const next = await listen(
+    t,
+    createServer((_, response) => response.end('next'))
+  )
   const { proxy, port } = await holdFor(t, app, { ...usualBounds, ms: 2_500 })
   const events = new RawClient(t, port, get('/events'))
   const slow = new RawClient(t, port, get('/slow'))

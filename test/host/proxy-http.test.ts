@@ -37,7 +37,10 @@ test('requests in flight survive a route change and a rollback', async (t) => {
 
 test('a request that the app drops during a drain is reported', async (t) => {
   const pending: ServerResponse[] = []
-  const { proxy, port } = await holdFor(t, createServer((_, response) => void pending.push(response)))
+  const { proxy, port } = await holdFor(
+    t,
+    createServer((_, response) => void pending.push(response))
+  )
   const client = new RawClient(t, port, get)
   await until(() => pending.length === 1)
   const drained = proxy.drain('a', 60_000)
@@ -49,7 +52,8 @@ test('a request that the app drops during a drain is reported', async (t) => {
 test('connections to the app are reused', async (t) => {
   const app = createServer((request, response) => response.end(`|${request.socket.remotePort}`))
   const { port } = await holdFor(t, app)
-  const ask = async () => (await new RawClient(t, port, 'GET / HTTP/1.0\r\n\r\n').all()).split('|')[1]
+  const ask = async () =>
+    (await new RawClient(t, port, 'GET / HTTP/1.0\r\n\r\n').all()).split('|')[1]
   const ports = [await ask(), await ask(), await ask(), await ask()]
   t.ok(ports.every(Boolean) && new Set(ports).size < ports.length)
 })
@@ -69,7 +73,10 @@ test('a POST without a body is not turned into a chunked one', async (t) => {
 })
 
 test('an HTTP/1.0 client can tell that a response was cut', async (t) => {
-  const { proxy, port } = await holdFor(t, createServer((_, response) => response.write('part')))
+  const { proxy, port } = await holdFor(
+    t,
+    createServer((_, response) => response.write('part'))
+  )
   const client = new RawClient(t, port, 'GET / HTTP/1.0\r\n\r\n')
   await client.receives('part')
   t.is(await proxy.drain('a', 0), 1)

@@ -12,7 +12,14 @@ function header(version: ProxyProtocol, from: string | undefined, to: string): s
 
 function specOf(proxy: string, address: string, proxyProtocol?: unknown): RunSpec {
   const listen = [{ name: 'db', default: address, proxyProtocol }]
-  const file = { ota: 1, name: 'a', start: ['a'], state: { class: 'none' }, listen, handover: { proxy } }
+  const file = {
+    ota: 1,
+    name: 'a',
+    start: ['a'],
+    state: { class: 'none' },
+    listen,
+    handover: { proxy }
+  }
   const ota = decodeOtaJson(Buffer.from(JSON.stringify(file)))
   return meetRunSpec({ release: 'r', ota }, noLocalApp)
 }
@@ -26,7 +33,10 @@ async function warns(spec: RunSpec, features: object = { proxyProtocol: true }):
 }
 
 test('PROXY protocol headers for IPv4, IPv6 and dual-stack sockets', (t) => {
-  t.is(header('v1', '::ffff:127.0.0.7', '::ffff:127.0.0.1'), 'PROXY TCP4 127.0.0.7 127.0.0.1 258 80\r\n')
+  t.is(
+    header('v1', '::ffff:127.0.0.7', '::ffff:127.0.0.1'),
+    'PROXY TCP4 127.0.0.7 127.0.0.1 258 80\r\n'
+  )
   t.is(header('v1', 'fe80::1%lo', '::1'), 'PROXY TCP6 fe80::1 ::1 258 80\r\n')
   const start = '0d0a0d0a000d0a515549540a21'
   t.is(header('v2', '127.0.0.7', '127.0.0.1'), `${start}11000c7f0000077f00000101020050`)
@@ -44,7 +54,8 @@ test('proxyProtocol needs a known version, the byte proxy and a recent launcher'
 
 test('the node warns only when the byte proxy hides remote clients', async (t) => {
   for (const host of ['0.0.0.0', '[::]']) t.ok(await warns(specOf('bytes', `${host}:1`), {}))
-  for (const host of ['127.0.0.1', '[::1]', 'localhost']) t.absent(await warns(specOf('bytes', `${host}:1`)))
+  for (const host of ['127.0.0.1', '[::1]', 'localhost'])
+    t.absent(await warns(specOf('bytes', `${host}:1`)))
   t.absent(await warns(specOf('bytes', '0.0.0.0:1', 'v2')))
   t.absent(await warns(specOf('hold', '0.0.0.0:1')))
 })

@@ -199,3 +199,30 @@ test('every condition has a code or ends by itself, and the first that has one i
   t.is(refusalOf(why, standing)?.code, 'TRUST_FORK', 'what fails in several ways says which')
   t.is(refusalOf(failing([]), standing), null)
 })
+
+test('status counts the requests cut in both proxies', (t) => {
+  const shown = shownBy(fleet().world)
+  const slot = {
+    release: 'r',
+    tree: 'r',
+    gen: '0-1',
+    status: 'up',
+    pid: 2,
+    ports: {},
+    restart: true,
+    exits: [],
+    level: 0,
+    live: true,
+    inc: 1,
+    word: null,
+    dropped: 0
+  } as const
+  const relayed = { connections: 1, open: 0, lost: 1 }
+  const launcher = {
+    ...shown.launcher,
+    slots: { a: slot, b: slot },
+    traffic: { a: relayed, b: relayed },
+    hold: { passed: 0, held: 0, lost: 5, turnedAway: 0 }
+  }
+  t.is(statusOf({ ...shown, launcher }).app?.lost, 7)
+})
