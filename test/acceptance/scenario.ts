@@ -61,7 +61,7 @@ export class Scenario {
   async #failOnCanary(version: string): Promise<string> {
     const release = await this.#release(version, 'faulty')
     const exposed = (): number =>
-      this.#loads.filter((load) => load.versionsSeen.has(`${version}-faulty`)).length
+      this.#loads.filter((load) => load.versionsSeen.has(`${version}+faulty`)).length
     await this.#until('the canary', () => exposed() > 0)
     this.#withdrawn.add(release)
     await writeFile(this.#faultFile, '')
@@ -75,7 +75,7 @@ export class Scenario {
   async #release(version: string, kind: 'good' | 'faulty', ...flags: string[]): Promise<string> {
     const { cluster, service, log } = this.#options
     const isFaulty = kind === 'faulty'
-    const label = isFaulty ? `${version}-faulty` : version
+    const label = isFaulty ? `${version}+faulty` : version
     const base = service.manifest(label)
     const manifest = {
       ota: 1,
