@@ -41,11 +41,12 @@ export class ShadowRunner {
 
   /** The result is meaningless if the signal was aborted. */
   async evaluate(snapshot: Shown | null): Promise<ShadowResult> {
-    const { disk, home } = this.#deps
+    const { clock, disk, home } = this.#deps
     const { release, from, shadow, phoneHome } = this.#command
     const spec = await readRunSpec(disk, home.runSpec(release))
     const { network } = await readOtaJson(disk, home.tree(release))
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
+    const startMs = clock.steadyMs()
     let shown = snapshot
     let end = (await lacksMemory(before?.meters.rssBytes ?? 0))
       ? skippedShadow('there is not 1.5 times the memory free that the version before used')
@@ -68,18 +69,19 @@ export class ShadowRunner {
     }
     const judged = judgeShadow(end, rules)
     if (judged.reason === null || from === null) return { end, judged, shown }
-    const baseline = await this.#baseline(from.release, spec, !rules.readOnly)
+    const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
+    const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
     return { end, judged: judgeShadow(end, { ...rules, baseline }), shown }
   }
 
-  /** Observes the running version for as long as the candidate, on state of its own. */
-  async #baseline(release: string, candidate: RunSpec, writable: boolean): Promise<ShadowEnd> {
+  /** Observes the running version on state of its own; the window must cover the candidate's run. */
+  async #baseline(release: string, windowMs: number, writable: boolean): Promise<ShadowEnd> {
     const { disk, home, log } = this.#deps
     log('shadow-baseline', { op: this.#command.op, release })
     try {
       const spec = await readRunSpec(disk, home.runSpec(release))
       const state = await this.#freshState(release, writable)
-      return await this.#run({ ...spec, shadow: candidate.shadow }, state, 'baseline')
+      return await this.#run({ ...spec, shadow: { ...spec.shadow, windowMs } }, state, 'baseline')
     } catch (error) {
       if (!isOtaError(error)) throw error
       return skippedShadow(error.message)
