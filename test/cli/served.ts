@@ -5,6 +5,7 @@ import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { controlledBy } from '../../lib/cli/node/controlled.ts'
 import { zoneOffset } from '../../lib/cli/node/config/zone.ts'
 import { ControlServer } from '../../lib/control/server.ts'
+import type { Failure } from '../../lib/host/diagnostics/failures.ts'
 import { socketPath } from '../../lib/host/launcher/socket-path.ts'
 import type { Release } from '../../lib/records/authority/release.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
@@ -25,7 +26,11 @@ const first = release(1)
 export const second = release(2)
 
 /** A node that runs the first release and has heard of the second, with a door to speak through. */
-export async function served(t: TestContext, home: string): Promise<Box> {
+export async function served(
+  t: TestContext,
+  home: string,
+  failures: readonly Failure[] = []
+): Promise<Box> {
   const windows = [{ days: 127, startMinute: 120, lengthMs: 3 * HOUR, tz: 'Europe/Berlin' }]
   const box = await Box.open(network, { wants: { windows, zone: zoneOffset } })
   t.teardown(() => box.close())
@@ -53,6 +58,7 @@ export async function served(t: TestContext, home: string): Promise<Box> {
         overridden: false,
         limits: null,
         shadow: [],
+        failures,
         params: null
       })
   }

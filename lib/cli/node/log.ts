@@ -1,5 +1,6 @@
 import type { Facts } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
+import { shadowOutcome } from '../../host/shadow/report.ts'
 import type { Sink } from '../frame/output.ts'
 import { escapeText } from '../frame/text.ts'
 import { edgeText } from './looks/history.ts'
@@ -13,6 +14,8 @@ const told: Readonly<Record<string, (facts: Facts) => string>> = {
   built: ({ release, commit }) => `${short(release)} was built here, from commit ${short(commit)}`,
   'not-built': ({ release, message }) =>
     `${short(release)} is not built here, and taken as it was signed: ${message}`,
+  shadowed: ({ release, shadow, inconclusive, why }) =>
+    `${short(release)} shadow ${shadowOutcome(String(shadow), inconclusive === true)}${why ? `: ${why}` : ''}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
   over: ({ code }) => `${code} is over`,
   'app-exited': ({ code, signal }) => `the app ended ${signal ? `by ${signal}` : `with ${code}`}`,

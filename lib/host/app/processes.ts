@@ -7,6 +7,8 @@ import type { Reason } from '../../cutover/reasons.ts'
 import type { SlotName } from '../../cutover/state.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
 import { reasonOf } from '../performer.ts'
+import { AppFailures } from '../diagnostics/app-failures.ts'
+import type { FailureRecorder } from '../diagnostics/failures.ts'
 import type { Home } from '../files/home.ts'
 import type { LauncherEvent, LauncherView, SlotView, SpawnOrder } from '../launcher/config.ts'
 import type { AppUser } from '../rights/user.ts'
@@ -47,6 +49,7 @@ const burdenMs = 10_000
 export interface ProcessPorts {
   readonly home: Home
   readonly client: LauncherClient
+  readonly failures?: FailureRecorder
   readonly emit: (event: Event) => void
   readonly verify: (release: string) => Promise<Reason | null>
   /** Before a release that stays is started again: a changed configuration counts from then on. */
@@ -69,6 +72,7 @@ export class Processes {
   readonly #disk: Disk
   readonly #log: Log
   readonly #at: ProcessPorts
+  readonly #failures: AppFailures
   readonly #charge: Charge
   readonly #teller: Teller
   readonly #programs: AppPrograms
@@ -82,6 +86,7 @@ export class Processes {
     this.#disk = disk
     this.#log = log
     this.#at = at
+    this.#failures = new AppFailures(disk, at)
     this.control = new AppControl(clock, at.client)
     this.#programs = new AppPrograms(at.user ?? null)
     this.#listening = new Listening(at.client, log)
@@ -163,6 +168,7 @@ export class Processes {
   /** An event of the launcher, in words of the upgrade machine. */
   take(event: LauncherEvent): void {
     const { slot } = event
+    this.#failures.onLauncherEvent(event, this.#running[slot])
     switch (event.what) {
       case 'started':
         this.#forget(slot)
@@ -278,6 +284,7 @@ export class Processes {
     }
     try {
       if (restart) await this.#at.meet?.(release)
+      else this.#at.failures?.clear(release)
       const spec = await readRunSpec(this.#disk, this.#at.home.runSpec(release))
       this.#running[slot] = newRunning(spec, gen, { waits: mode === 'wait' })
       await this.#listening.open(spec)
@@ -297,6 +304,7 @@ export class Processes {
       if (!(error instanceof LauncherRefusal)) throw error
       // The launcher went, and this process is about to follow: that is nobody's failure.
       if (error.errno === 'EPIPE') return
+      this.#failures.onStartError(release, error)
       this.#log('start-refused', { slot, errno: error.errno, message: error.message })
       const isPort = error.errno === 'EADDRINUSE' || error.errno === 'EADDRNOTAVAIL'
       fail(isPort ? 'port' : error.errno === 'EACCES' ? 'denied' : 'unavailable')
@@ -348,6 +356,7 @@ export class Processes {
     )
     const gate = () => gateOf(running)
     running.prober = new Prober(this.#clock, { ...spec, probes }, { ...at, gate }, (tag) => {
+      this.#failures.onProbe(slot, tag, running)
       this.#at.emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag === 'healthy') running.awaited?.()

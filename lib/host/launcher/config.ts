@@ -93,6 +93,8 @@ export interface SlotView {
   readonly word: Word | null
   /** Its lines that were too long, too many or none. */
   readonly dropped: number
+  /** The last output of its process; older launchers omit it. */
+  readonly output?: string
 }
 
 /** What passed through the relay for one slot since the launcher started. */
@@ -131,6 +133,8 @@ export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & 
       readonly code: number | null
       readonly signal: string | null
       readonly restarting: boolean
+      /** Its last output; older launchers omit it. */
+      readonly output?: string
       /** The system ended it for want of memory: that of its own group, or of the machine. */
       readonly oom: 'own' | 'machine' | null
     }

@@ -6,6 +6,7 @@ import { backoffMs, noteExit } from '../../cutover/keepalive.ts'
 import { Channel } from './channel.ts'
 import type { LauncherNews, Serving, SlotView, SpawnOrder, Traffic } from './config.ts'
 import type { Target } from './link.ts'
+import { OutputTail } from './output.ts'
 import { within, type Patience } from './patience.ts'
 import { forgetPid, notePid, signalGroup } from './pids.ts'
 import { freePort, someTaken } from './ports.ts'
@@ -54,6 +55,7 @@ export class AppSlot {
   readonly #counts = { connections: 0, lost: 0 }
   #order: SpawnOrder | null = null
   #tree = ''
+  #tail = new OutputTail()
   #child: ChildProcess | null = null
   /** Leads the process group; unlike `#child`, kept while the rest of the group shuts down. */
   #leader: ChildProcess | null = null
@@ -120,6 +122,7 @@ export class AppSlot {
       live: this.#live,
       inc: this.#inc,
       word: this.#channel?.word ?? null,
+      output: this.#tail.text,
       dropped: this.#channel?.dropped ?? 0
     }
   }
@@ -247,12 +250,16 @@ export class AppSlot {
       return
     }
     if (this.#live) this.#inc = incarnation.raise()
+    this.#tail = new OutputTail()
     const { child, stream } = startProcess({
       order,
       ports,
       incarnation: this.#inc ?? incarnation.last(),
       socket,
-      output,
+      output: (bytes) => {
+        this.#tail.write(bytes)
+        output(bytes)
+      },
       dress
     })
     this.#child = child
@@ -330,7 +337,8 @@ export class AppSlot {
     this.#exits = noteExit(this.#exits, Date.now())
     const restarting = this.#restart
     if (restarting) this.#again()
-    this.#options.news({ slot: this.#options.name, what: 'exited', code, signal, restarting, oom })
+    const exit = { code, signal, restarting, oom, output: this.#tail.text }
+    this.#options.news({ slot: this.#options.name, what: 'exited', ...exit })
   }
 
   /** Who comes next in this slot waits for `work`, which ends what was left in it. */

@@ -102,6 +102,6 @@ function judgeNetwork(
   // a program that ended too soon may have had no time to try anything
   const isCut = verdict.answer === 'pass' && end.answer !== 'pass'
   return isCut
-    ? { ...verdict, answer: 'unavailable', why: 'it was not watched to its end' }
+    ? { ...verdict, answer: 'unavailable', why: 'the network check is incomplete' }
     : verdict
 }

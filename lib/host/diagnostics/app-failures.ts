@@ -1,0 +1,83 @@
+import { join } from 'node:path'
+import { toText } from '../../base/bytes.ts'
+import { isOtaError } from '../../base/errors.ts'
+import { inBackground } from '../../base/life.ts'
+import type { Disk } from '../../base/ports.ts'
+import type { SlotName } from '../../cutover/state.ts'
+import { LauncherRefusal, type LauncherClient } from '../app/client.ts'
+import type { ProbeNews } from '../app/prober.ts'
+import type { Running } from '../app/running.ts'
+import type { Home } from '../files/home.ts'
+import type { LauncherEvent } from '../launcher/config.ts'
+import type { FailureInput, FailureRecorder } from './failures.ts'
+
+const tailBytes = 2_048
+
+interface AppFailureDeps {
+  readonly home: Pick<Home, 'path'>
+  readonly client: Pick<LauncherClient, 'view'>
+  readonly failures?: FailureRecorder
+}
+
+/** Records why a live app process failed, with its last output. */
+export class AppFailures {
+  readonly #disk: Disk
+  readonly #deps: AppFailureDeps
+
+  constructor(disk: Disk, deps: AppFailureDeps) {
+    this.#disk = disk
+    this.#deps = deps
+  }
+
+  onLauncherEvent(event: LauncherEvent, running: Running | null): void {
+    if (running === null) return
+    const { release, argv } = running.spec
+    if (event.what === 'spawn-failed') {
+      const { errno } = event
+      this.onStartError(release, { errno, message: `cannot start "${argv[0]}"` })
+    } else if (event.what === 'watchdog') {
+      this.#record(event.slot, { release, message: 'missed its watchdog deadline' })
+    } else if (event.what === 'exited') {
+      const { slot, code: exitCode, signal, oom, output } = event
+      const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`
+      const message = oom || running.appetite?.isFull ? `${how} (out of memory)` : how
+      this.#record(slot, { release, message, exitCode, signal, output })
+    }
+  }
+
+  onStartError(release: string, { message, errno }: { message: string; errno: string }): void {
+    this.#deps.failures?.record({ source: 'app', release, message, errno })
+  }
+
+  /** Call before acting on the news: the launcher forgets the output of a stopped process. */
+  onProbe(slot: SlotName, news: ProbeNews, { spec, word, prober }: Running): void {
+    if (news === 'healthy') return
+    const message =
+      news === 'unhealthy'
+        ? `unhealthy for ${spec.badForMs} ms`
+        : `not healthy within ${spec.startTimeoutMs} ms of its start`
+    const probe = word.bad === null ? prober?.failure : `the app reports: ${word.bad}`
+    this.#record(slot, { release: spec.release, message, probe })
+  }
+
+  #record(slot: SlotName, failure: Omit<FailureInput, 'source'>): void {
+    const record = (output: string): void =>
+      this.#deps.failures?.record({ ...failure, source: 'app', output })
+    if (failure.output === undefined) this.#lastOutput(slot).then(record).catch(inBackground)
+    else record(failure.output)
+  }
+
+  async #lastOutput(slot: SlotName): Promise<string> {
+    try {
+      const output = (await this.#deps.client.view()).slots[slot]?.output
+      if (output !== undefined) return output
+      // An older launcher has only the log that both versions share.
+      const path = join(this.#deps.home.path, 'log', 'app.log')
+      const size = (await this.#disk.stat(path))?.size ?? 0
+      return toText(await this.#disk.readAt(path, Math.max(0, size - tailBytes), tailBytes))
+    } catch (error) {
+      if (error instanceof LauncherRefusal || isOtaError(error)) return ''
+      throw error
+    }
+  }
+}

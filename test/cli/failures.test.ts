@@ -1,0 +1,26 @@
+import test from 'brittle'
+import type { Failure } from '../../lib/host/diagnostics/failures.ts'
+import { toName } from '../../lib/trust/names.ts'
+import { idOfStatement } from '../tools/people.ts'
+import { node } from './operator.ts'
+import { second, served } from './served.ts'
+
+function failure(release: string, output: string): Failure {
+  const cause = { message: 'exited', exitCode: 1, signal: null, errno: null, probe: null }
+  return { release, atMs: 0, source: 'app', ...cause, output }
+}
+
+test('status and why show the failures of the releases they are about', async (t) => {
+  const home = await t.tmp()
+  const next = toName(idOfStatement(second))
+  const failures = [failure('o'.repeat(52), 'OBSOLETE'), failure(next, 'NEXT')]
+  const box = await served(t, home, failures)
+  failures.push(failure(box.node.runs() ?? '', 'RUNNING'))
+  const shown = async (...words: string[]) => {
+    const { stdout } = await node([...words, '--home', home], {})
+    return stdout.match(/OBSOLETE|NEXT|RUNNING/g)?.join() ?? ''
+  }
+  t.ok(/^(NEXT,)?RUNNING$/.test(await shown('status')))
+  t.is(await shown('why'), 'NEXT,RUNNING')
+  t.is(await shown('why', next, '--long'), 'NEXT')
+})
