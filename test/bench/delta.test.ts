@@ -7,7 +7,7 @@ import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { noise } from '../artifact/trees.ts'
 import { known, pairsFor } from './delta/pairs.ts'
-import { table } from './delta/report.ts'
+import { speedTable, table } from './delta/report.ts'
 import type { Row } from './delta/rows.ts'
 import { bestOther, geometricMean, judge } from './delta/targets.ts'
 
@@ -43,13 +43,13 @@ function row(id: string, patchBytes: number): Row {
   const making = { changedBytes: 1e7, changedFiles: 2, sourceBytes: 1e7, files: 3 }
   const costs = { windowBytes: 1e7, cpuS: 8, rssBytes: 2e8 }
   const chunks = { ours: 24, yardstick: 25 }
-  const speeds = { scan: 150, scanMachine: 0.5, chunks, stream: { ours: 0.5, yardstick: 0.6 } }
+  const speeds = { scan: 150, chunks, stream: { ours: 0.5, yardstick: 0.6 } }
   const applying = { madeBytes: 2e7, applyS: 0.1, wholeS: 1, wholeCpuS: 1, rssBytes: 3e7 }
   return {
     pair,
     yard: { ...yard, ...others },
-    making: { ...making, ...costs, speeds, machine: 1, patchBytes },
-    applying: { ...applying, writtenBytes: 2e7, machine: 1 },
+    making: { ...making, ...costs, speeds, patchBytes },
+    applying: { ...applying, writtenBytes: 2e7 },
     published: null,
     identities: [
       { digest: 'd', key: 'k', node: 'v20' },
@@ -85,19 +85,23 @@ test('a target is met, not met, or not measured', (t) => {
   t.is(verdict([row('P5', 320_000)], 'T3'), false, 'more than 1.10 of the best')
   t.is(verdict([row('P5', 270_000)], 'T4'), null, 'a pair of the list shows nothing of others')
   t.is(verdict([row('P5', 270_000)], 'T6'), null, 'nothing was fetched')
-  t.is(verdict([row('P5', 270_000)], 'T7'), true, 'half the speed on half the machine')
-  const [chunks, streams] = judge([row('P5', 270_000)]).filter(({ id }) => id === 'T8')
-  t.is(chunks?.isMet, true, 'as fast as brotli alone, however slow that is')
-  t.is(streams?.isMet, false)
   const [one] = [row('P5', 270_000)]
   t.is(verdict([one], 'T13'), true)
   const other = { digest: 'd', key: 'other', node: 'v24' }
   t.is(verdict([{ ...one, identities: [...one.identities, other] }], 'T13'), false)
-  t.is(judge([]).length, 17)
+  t.is(judge([]).length, 7)
   t.ok(
     judge([]).every(({ isMet }) => isMet === null),
     'without a pair nothing is said'
   )
+})
+
+test('speeds are reported as measured, and as a ratio to brotli', (t) => {
+  const cells = speedTable([row('P5', 1)])
+    .split('\n')
+    .at(-1)
+    ?.split(/ +/)
+  t.alike(cells, ['P5', '150', '24.00', '0.96', '0.50', '0.83'])
 })
 
 test('a table keeps its columns', (t) => {

@@ -3,7 +3,15 @@ import { isDeepStrictEqual } from 'node:util'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { cacheFolder } from './delta/obtain.ts'
 import { pairsFor, type Pair } from './delta/pairs.ts'
-import { bytesTable, costTable, ratioTable, targetTable, wireTable } from './delta/report.ts'
+import {
+  bytesTable,
+  costTable,
+  overheadTable,
+  ratioTable,
+  speedTable,
+  targetTable,
+  wireTable
+} from './delta/report.ts'
 import { measure, parseRow, type Row } from './delta/rows.ts'
 import { isInstalled } from './delta/run.ts'
 import { judge, without } from './delta/targets.ts'
@@ -83,10 +91,11 @@ function report(rows: readonly Row[]): void {
   const judged = judge(rows)
   const parts = [bytesTable(rows), ratioTable(rows)]
   if (rows.some(({ published }) => published !== null)) parts.push(wireTable(rows))
-  for (const part of [...parts, costTable(rows), targetTable(judged)]) say(`\n${part}`)
+  parts.push(costTable(rows), speedTable(rows), overheadTable(rows), targetTable(judged))
+  for (const part of parts) say(`\n${part}`)
   say('\n* HDiffPatch is in no package here: bytes measured once, for the pairs of the list')
   say('fetched: everything a node on A received, with handshake, proofs, index and headers')
-  const missed = judged.filter(({ isClaimed, isMet }) => isClaimed && isMet === false)
+  const missed = judged.filter(({ isMet }) => isMet === false)
   if (missed.length > 0) say(`claimed and missed: ${missed.map(({ id }) => id).join(', ')}`)
   if (missed.length > 0) process.exitCode = 1
 }

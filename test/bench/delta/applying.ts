@@ -16,7 +16,6 @@ import { unpackStream } from '../../../lib/artifact/patch/stream-coder.ts'
 import { aloneDisk } from '../../../lib/host/alone.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
-import { machineNow } from './machine.ts'
 import { manifestOf } from './making.ts'
 
 /** What a node pays for a patch that is here, alone in a process. */
@@ -30,8 +29,6 @@ export interface Applying {
   readonly rssBytes: number
   /** Written to the disk, where the system tells. */
   readonly writtenBytes: number | null
-  /** Speed of the machine meanwhile, as `machineNow`. */
-  readonly machine: number
 }
 
 export async function measureApplying(job: {
@@ -66,7 +63,6 @@ export async function measureApplying(job: {
     wholeS,
     wholeCpuS,
     rssBytes,
-    machine: machineNow(),
     writtenBytes: written === null || after === null ? null : after - written
   }
 }

@@ -7,7 +7,6 @@ import { decodePrefix } from '../../../lib/artifact/patch/file.ts'
 import { Joined } from '../../../lib/artifact/patch/joined.ts'
 import { aloneDisk } from '../../../lib/host/alone.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
-import { machineNow } from './machine.ts'
 import { speedsOf, type Speeds } from './speeds.ts'
 
 /** What making a patch costs, alone in a process. */
@@ -25,8 +24,6 @@ export interface Making {
   readonly rssBytes: number
   /** Null for trees too small to say something of a speed. */
   readonly speeds: Speeds | null
-  /** Speed of the machine meanwhile, as `machineNow`. */
-  readonly machine: number
 }
 
 /** Trees smaller than this say nothing of a speed. */
@@ -47,7 +44,6 @@ export async function measureMaking(job: {
   const patch = await makePatch(disk, from, to)
   const cpuS = cpuSeconds() - started
   const rssBytes = peakRss() - rest
-  const machine = machineNow()
   if (patch === null) throw new Error('the limits of the format leave no patch')
   await writeFile(job.patch, patch.bytes)
   const sides = decodePrefix(patch.bytes).windows.map(({ source, targetSize }) =>
@@ -64,7 +60,6 @@ export async function measureMaking(job: {
     windowBytes: Math.max(0, ...sides),
     cpuS,
     rssBytes,
-    machine,
     speeds: isLarge ? await speedsOf(job.now, target) : null
   }
 }

@@ -132,6 +132,39 @@ export function costTable(rows: readonly Row[]): string {
   )
 }
 
+/** MB per CPU second of scanning and encoding, and as a ratio to plain brotli on the same bytes. */
+export function speedTable(rows: readonly Row[]): string {
+  return table(
+    ['speed', 'scan MB/s', 'chunks MB/s', '/ brotli', 'stream MB/s', '/ brotli'],
+    rows.map(({ pair, making: { speeds } }) => [
+      pair.id,
+      speeds?.scan.toFixed(0) ?? null,
+      ...[speeds?.chunks, speeds?.stream].flatMap((speed) =>
+        speed ? [speed.ours.toFixed(2), (speed.ours / speed.yardstick).toFixed(2)] : [null, null]
+      )
+    ])
+  )
+}
+
+/** Bytes written to disk by an update, and protocol overhead in both directions. */
+export function overheadTable(rows: readonly Row[]): string {
+  return table(
+    ['overhead', 'changed B', 'written B', 'chunks wire %', 'patch wire %'],
+    rows.map(({ pair, making, applying, published }) => [
+      pair.id,
+      making.changedBytes,
+      applying.writtenBytes,
+      published && overhead(published.chunks, published.chunkBytes),
+      published && overhead(published.update, published.patchBytes)
+    ])
+  )
+}
+
+function overhead(wire: { down: number; up: number } | null, bytes: number | null): string | null {
+  if (wire === null || bytes === null || bytes === 0) return null
+  return ((100 * (wire.down + wire.up - bytes)) / bytes).toFixed(2)
+}
+
 export function targetTable(judged: readonly Judged[]): string {
   const lines = judged.map(({ id, what, isMet, figure }) => {
     const verdict = isMet === null ? '-' : isMet ? 'met' : 'NOT MET'

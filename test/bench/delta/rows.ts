@@ -32,7 +32,7 @@ export function parseRow(line: string): readonly Row[] {
   try {
     // Cast: only this bench writes such files.
     const row = JSON.parse(line) as Row
-    const isWhole = row.making.speeds !== undefined && Number.isFinite(row.applying.machine)
+    const isWhole = row.making.speeds !== undefined && Number.isFinite(row.applying.applyS)
     return isWhole ? [row] : []
   } catch {
     return []

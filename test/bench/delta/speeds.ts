@@ -10,7 +10,6 @@ import { MIB } from '../../../lib/base/units.ts'
 import { aloneDisk } from '../../../lib/host/alone.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { cpuSeconds } from './cpu.ts'
-import { machineNow } from './machine.ts'
 
 /** MB per core second, and those of a yardstick that took turns with it on the same bytes. */
 export interface Beside {
@@ -21,8 +20,6 @@ export interface Beside {
 export interface Speeds {
   /** Files read, cut, and each chunk hashed: as a node looks for chunks in what it has. */
   readonly scan: number
-  /** Speed of the machine meanwhile, as `machineNow`. */
-  readonly scanMachine: number
   /** Chunks encoded for the tree core, beside Node's brotli with the same parameters. */
   readonly chunks: Beside
   /** A stream of a patch; null where too little is new. */
@@ -38,31 +35,23 @@ export async function speedsOf(folder: string, changed: Joined): Promise<Speeds>
   const manifest = decodeManifest(encodeManifest(await scanTree(aloneDisk(), folder)))
   const sequence = sequenceOf(manifest)
   return {
-    ...(await scanning(folder, sequence)),
+    scan: await scanning(folder, sequence),
     chunks: await encoding(folder, sequence),
     stream: await streaming(changed)
   }
 }
 
-/**
- * The fastest of some rounds over the whole tree, and the fastest of the machine between them, as
- * others may be at work; the first one, in which V8 still compiles, does not count.
- */
-async function scanning(
-  folder: string,
-  sequence: Sequence
-): Promise<Pick<Speeds, 'scan' | 'scanMachine'>> {
+/** The fastest of several rounds over the whole tree, after one warm-up round. */
+async function scanning(folder: string, sequence: Sequence): Promise<number> {
   await scan(folder, sequence)
   const rounds = Math.max(roundsLeast, Math.ceil(scannedBytes / sequence.size))
-  const machines = [machineNow()]
   const seconds: number[] = []
   for (let i = 0; i < rounds; i += 1) {
     const started = cpuSeconds()
     await scan(folder, sequence)
     seconds.push(cpuSeconds() - started)
-    machines.push(machineNow())
   }
-  return { scan: sequence.size / Math.min(...seconds) / 1e6, scanMachine: Math.max(...machines) }
+  return sequence.size / Math.min(...seconds) / 1e6
 }
 
 async function scan(folder: string, sequence: Sequence): Promise<void> {
