@@ -3,6 +3,7 @@ import { HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { formatPeer } from '../../lib/gossip/door/address.ts'
 import { makeNetwork, makeNode, nowMs, pairOf, sameBelief, until, type Node } from '../net/world.ts'
+import { reservePort } from '../tools/ports.ts'
 
 /** The clocks of a fleet that lost its batteries: right, at 1970, in 2099. */
 const wrongClocks = [() => nowMs, () => 0, () => Date.UTC(2099, 0)]
@@ -31,7 +32,7 @@ test('S107 with static peers alone a clock at 1970 or 2099 misses nobody', async
 
 test('S107 four rendezvous nodes are a DHT, and all meet on one topic by any clock', async (t) => {
   const network = makeNetwork()
-  const ports = [47_321, 47_322, 47_323, 47_324]
+  const ports = await Promise.all(Array.from({ length: 4 }, reservePort))
   const bootstrap = ports.map((port) => ({ host: '127.0.0.1', port }))
   const rendezvous: Node[] = []
   for (const [number, port] of ports.entries()) {
@@ -45,7 +46,7 @@ test('S107 four rendezvous nodes are a DHT, and all meet on one topic by any clo
   for (const number of [0, 1, 2]) {
     nodes.push(await makeNode(t, network, { bootstrap, wallMs: clockOf(number) }))
   }
-  await until('trust everywhere', () => nodes.every((node) => sameBelief(node, publisher)), 20_000)
+  await until('trust everywhere', () => nodes.every((node) => sameBelief(node, publisher)))
   t.absent(nodes.some(({ authority }) => authority.believed.trust === null))
   const { key } = pairOf('rendezvous 0')
   const listed = formatPeer({ host: '127.0.0.1', port: ports[0]!, key })

@@ -54,5 +54,5 @@ test('S88 a foreign version or label never becomes a pattern', (t) => {
   const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')
   )
-  t.alike(built, own)
+  t.alike(built.toSorted(), own.toSorted())
 })

@@ -4,7 +4,7 @@ import { cpSync } from 'node:fs'
 import { errorOf, hintOf, Signers } from './signers.ts'
 
 test('two of three signers bring a release from nothing to a feed', async (t) => {
-  const desk = new Signers(await t.tmp())
+  const desk = new Signers(await t.tmp(), { alwaysSpawn: true })
   const join = await desk.found()
   const network = join.split('@')[0]
   t.is(join, `${network}@1:${network}`, 'the id of trust 1 is the network id')

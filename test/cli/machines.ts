@@ -1,8 +1,6 @@
 // One signer and machines that reach nobody: whatever they get is a file.
 import type { TestContext } from 'brittle'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
-import { once } from 'node:events'
 import { mkdtemp } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
@@ -14,6 +12,7 @@ import { start as startProgram, stop } from '../demo/proc.ts'
 import { InsideDesk } from './inside.ts'
 import { node, type Said } from './operator.ts'
 import { repoRoot } from '../tools/paths.ts'
+import { reservePort } from '../tools/ports.ts'
 
 /** One signer, a network of nodes that need no invite, an app that answers with its label. */
 export class World {
@@ -84,7 +83,7 @@ export class Machine {
     const lines = [
       `network = "${told}"`,
       '[app]',
-      `listen = ["http=tcp:127.0.0.1:${await port()}"]`,
+      `listen = ["http=tcp:127.0.0.1:${await reservePort()}"]`,
       ...app
     ]
     const swarm = ['[swarm]', 'host = "127.0.0.1"', 'bootstrap = "none"']
@@ -136,12 +135,4 @@ export class Machine {
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
   }
-}
-
-async function port(): Promise<number> {
-  const server = createServer().listen(0, '127.0.0.1')
-  await once(server, 'listening')
-  const address = server.address()
-  await new Promise((done) => server.close(done))
-  return typeof address === 'object' && address !== null ? address.port : 0
 }

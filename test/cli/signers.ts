@@ -2,13 +2,19 @@ import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
+import pLimit from 'p-limit'
 import { binPath } from '../tools/paths.ts'
+import { cacheDerivedKeys } from '../tools/key-cache.ts'
+import { runInside } from './inside.ts'
 
 /** The built program, run as a user would run it. */
 const bin = binPath('ota-publish')
 
 /** A pass phrase costs a quarter of the usual: these keys guard nothing. */
 const small = ['--memory', '64MiB']
+
+/** In-process commands take turns, because they share the working directory. */
+const exclusive = pLimit(1)
 
 export interface Ended {
   readonly exit: number | null
@@ -35,9 +41,13 @@ export interface Line {
 /** People at one desk: each has keys and a home of their own, files lie on the desk. */
 export class Signers {
   readonly desk: string
+  readonly #alwaysSpawn: boolean
 
-  constructor(desk: string) {
+  /** `alwaysSpawn` makes `must` start a process too. */
+  constructor(desk: string, { alwaysSpawn = false } = {}) {
     this.desk = desk
+    this.#alwaysSpawn = alwaysSpawn
+    cacheDerivedKeys()
   }
 
   file(name: string): string {
@@ -88,22 +98,46 @@ export class Signers {
     return { line, stop }
   }
 
-  #spawn(who: string, args: readonly string[]): ChildProcess {
+  #env(who: string): NodeJS.ProcessEnv {
     const home = join(this.desk, `home-${who}`)
+    return {
+      PATH: process.env['PATH'],
+      XDG_CONFIG_HOME: join(home, 'config'),
+      XDG_STATE_HOME: join(home, 'state')
+    }
+  }
+
+  #spawn(who: string, args: readonly string[]): ChildProcess {
     return spawn(process.execPath, [bin, ...args], {
       cwd: this.desk,
-      env: {
-        PATH: process.env['PATH'],
-        XDG_CONFIG_HOME: join(home, 'config'),
-        XDG_STATE_HOME: join(home, 'state')
-      },
+      env: this.#env(who),
       stdio: ['ignore', 'pipe', 'pipe', 'pipe']
     })
   }
 
-  /** As `run`, for a command that must succeed; gives the data of its final line. */
+  async #runInProcess(who: string, args: readonly string[]): Promise<Ended> {
+    // The passphrase is typed instead, and only if the command line offered one.
+    const at = args.indexOf('--passphrase-fd')
+    const argv = at === -1 ? args : args.toSpliced(at, 2)
+    const passphrase = at === -1 ? '' : `pass phrase of ${who}`
+    const before = process.cwd()
+    process.chdir(this.desk)
+    try {
+      return await runInside(argv, { env: this.#env(who), passphrase })
+    } finally {
+      process.chdir(before)
+    }
+  }
+
+  /**
+   * Runs a command that must succeed and returns the data of its final line. It runs in this
+   * process, because starting the program costs more than most commands do.
+   */
   async must(who: string, ...args: readonly string[]): Promise<Line['data']> {
-    const { exit, stderr, lines } = await this.run(who, ...args, '--json', '-y')
+    const argv = [...args, '--json', '-y']
+    const { exit, stderr, lines } = this.#alwaysSpawn
+      ? await this.run(who, ...argv)
+      : await exclusive(() => this.#runInProcess(who, argv))
     if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
     return lines.at(-1)?.data ?? {}
   }

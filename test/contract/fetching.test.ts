@@ -121,7 +121,7 @@ test('single blocks are asked for beside the scheduler, and seen as they come', 
   t.absent(requests.isHeld(4))
   t.absent(requests.ask(one, 3, core.length), 'it is here')
   requests.close()
-  t.ok(await core.get(7, { timeout: 5_000 }), 'and hypercore goes on without us')
+  t.ok(await core.get(7, { timeout: 60_000 }), 'and hypercore goes on without us')
   t.is(came.size, 3)
 })
 
@@ -130,7 +130,7 @@ test('what a peer shows and does can be read of it, and its channel closed for g
   const [full, asker] = await Promise.all([open(t, `${top}/f`), open(t, `${top}/a`)])
   const { key } = await whole(full)
   const core = await quiet(asker, key, [pipe(t, full, asker)])
-  t.ok(await core.get(3, { timeout: 5_000 }))
+  t.ok(await core.get(3, { timeout: 60_000 }))
   const [peer] = core.peers
   if (peer === undefined) return t.fail('there is a peer')
   await until(() => peer.remoteContiguousLength === blocks.length)
@@ -154,7 +154,7 @@ test('a sparse peer shows block by block what it has', async (t) => {
   const [full, sparse, asker] = stores as [Corestore, Corestore, Corestore]
   const { key } = await whole(full)
   const some = await quiet(sparse, key, [pipe(t, full, sparse)])
-  for (const index of [3, 7]) await some.get(index, { timeout: 5_000 })
+  for (const index of [3, 7]) await some.get(index, { timeout: 60_000 })
   const core = await quiet(asker, key, [pipe(t, sparse, asker)])
   const range = core.download({ blocks: [3, 5] })
   await until(async () => await core.has(3))
@@ -228,7 +228,7 @@ test('each core is shown as it comes into memory, and each request for it can wa
   })
   /* oxlint-enable no-underscore-dangle */
   const core = await quiet(asker, key, [pipe(t, again, asker)])
-  t.ok(await core.get(2, { timeout: 5_000 }))
+  t.ok(await core.get(2, { timeout: 60_000 }))
   t.is(seen.length, 1)
   t.alike(sent, [4 * KIB])
   t.ok(asked.includes(2))

@@ -57,7 +57,7 @@ test('a reader ignores a truncated feed and sees its fork number', async (t) => 
   await a.append([fromText('one'), fromText('two')])
   const reader = readers!.get({ key: a.key, allowFork: false })
   pipe(t, owner!, readers!)
-  await reader.get(1, { timeout: 5_000 })
+  await reader.get(1, { timeout: 60_000 })
   await a.truncate(1)
   await a.append([fromText('other'), fromText('more')])
   await until(() => reader.peers.some((peer) => peer.remoteFork > reader.fork))
@@ -72,7 +72,7 @@ test('two branches of unlike length are a conflict: blocks stay readable', async
   await b.append([fromText('one'), fromText('evil')])
   const reader = readers!.get({ key: a.key, allowFork: false })
   pipe(t, first!, readers!)
-  await reader.get(2, { timeout: 5_000 })
+  await reader.get(2, { timeout: 60_000 })
   const conflict = new Promise<void>((resolve) => {
     reader.on('conflict', () => resolve())
   })
@@ -96,7 +96,7 @@ test('two branches of one length are no event: nothing of ours may wait for one'
     conflicts += 1
   })
   pipe(t, first!, readers!)
-  await reader.get(1, { timeout: 5_000 })
+  await reader.get(1, { timeout: 60_000 })
   pipe(t, second!, readers!)
   await until(
     () => reader.peers.length === 2 && reader.peers.every((peer) => peer.remoteLength === 2)

@@ -1,11 +1,10 @@
 import { readFile, mkdir, writeFile } from 'node:fs/promises'
-import { createServer } from 'node:net'
-import { once } from 'node:events'
 import { join } from 'node:path'
 import type { ChildProcess } from 'node:child_process'
 import { callDaemon } from '../../lib/control/client.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { start, stop } from './proc.ts'
+import { reservePort } from '../tools/ports.ts'
 
 /** What the demo reads of `ota-node status --json`; the fields are those of the program. */
 export interface NodeStatus {
@@ -76,7 +75,7 @@ export class Fleet {
   /** Writes the homes and starts nothing yet. */
   static async lay(options: FleetOptions): Promise<Fleet> {
     const fleet = new Fleet()
-    const ports = await freePorts(options.nodes)
+    const ports = await Promise.all(Array.from({ length: options.nodes }, reservePort))
     for (const [index, port] of ports.entries()) {
       const home = join(options.root, `node-${index}`)
       await mkdir(home, { mode: 0o711 })
@@ -151,20 +150,6 @@ function configOf(options: FleetOptions, index: number, port: number): string {
       .join(', ')}]`,
     ''
   ].join('\n')
-}
-
-/** Ports that were free a moment ago, all different. */
-async function freePorts(count: number): Promise<number[]> {
-  const servers = Array.from({ length: count }, () => createServer())
-  const ports: number[] = []
-  for (const server of servers) {
-    server.listen(0, '127.0.0.1')
-    await once(server, 'listening')
-    const address = server.address()
-    if (address !== null && typeof address !== 'string') ports.push(address.port)
-  }
-  await Promise.all(servers.map((server) => new Promise((done) => server.close(done))))
-  return ports
 }
 
 /** Resident memory of a process in MB; 0 when it is gone. */

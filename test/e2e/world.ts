@@ -12,6 +12,7 @@ import { environment, killAll, run, start, stop, stopAll, type Ended } from '../
 import type { Shipped } from '../demo/releases.ts'
 import { publishHere } from './publisher.ts'
 import { repoRoot } from '../tools/paths.ts'
+import { cacheDerivedKeys } from '../tools/key-cache.ts'
 
 /** Plan *small*, with minutes shortened to what a test can wait for. */
 export const plan = {
@@ -83,6 +84,7 @@ export async function openWorld(
   invite: readonly string[] = []
 ): Promise<World> {
   const { root, bootstrap, layFleet } = await openGround(t, nodes)
+  cacheDerivedKeys()
   const ceremony = await Ceremony.found(root, bootstrap, publishHere)
   await ceremony.invite(nodes, invite)
   return { root, bootstrap, ceremony, fleet: await layFleet(ceremony.inviteFile) }

@@ -74,10 +74,10 @@ export async function floodWire(
     sent += count
     const begun = performance.now()
     left.wire.publish(say)
-    await until('an honest statement at the far end', () => right.pool.has(say), 20_000)
+    await until('an honest statement at the far end', () => right.pool.has(say))
     probes++
     slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)
-    if (!patient) await until('the flood is cut', () => rogue.gone, 20_000)
+    if (!patient) await until('the flood is cut', () => rogue.gone)
     if (rogue.gone) cut++
     else rogue.stream.destroy()
     for (const close of closers) await close()

@@ -156,7 +156,6 @@ test('twenty hand-overs leave no descriptor and no process behind', async (t) =>
     await at.told('ended', from)
   }
   await round('b', two)
-  await later(600)
   const before = descriptors(launcher)
   const pids: number[] = []
   for (let count = 0; count < 20; count++) {

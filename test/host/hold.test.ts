@@ -6,6 +6,7 @@ import { HoldProxy, usualBounds, type HoldBounds } from '../../lib/host/launcher
 import { waitOf } from '../../lib/host/launcher/asked/orders.ts'
 import { startLoad } from './load.ts'
 import { later, Rig } from './rig.ts'
+import { reservePort } from '../tools/ports.ts'
 
 function portOf(server: net.Server): number {
   const at = server.address()
@@ -25,7 +26,7 @@ async function app(t: TestContext, listener: RequestListener): Promise<number> {
 async function proxy(
   t: TestContext,
   bounds: HoldBounds = usualBounds
-): Promise<{ proxy: HoldProxy; port: number }> {
+): Promise<{ proxy: HoldProxy; port: number; server: net.Server }> {
   const made = new HoldProxy(bounds)
   const server = made.serve('http').listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -33,7 +34,7 @@ async function proxy(
     server.closeAllConnections()
     server.close()
   })
-  return { proxy: made, port: portOf(server) }
+  return { proxy: made, port: portOf(server), server }
 }
 
 interface Answer {
@@ -134,15 +135,12 @@ test('what was sent to a process that dies is not sent again', async (t) => {
 })
 
 test('a process that cannot be reached got no byte: another one may have it', async (t) => {
-  const closed = net.createServer().listen(0, '127.0.0.1')
-  await once(closed, 'listening')
-  const nobody = portOf(closed)
-  closed.close()
+  const nobody = await reservePort()
   const next = await app(t, (_, response) => response.end('next'))
-  const { proxy: held, port } = await proxy(t)
+  const { proxy: held, port, server } = await proxy(t)
   held.flow({ key: 'a', ports: { http: nobody } })
   const asked = send(port)
-  await later(100)
+  await once(server, 'request')
   held.flow({ key: 'b', ports: { http: next } })
   t.is((await asked).body, 'next')
   t.is(held.counts.lost, 0)
@@ -162,7 +160,7 @@ test('a WebSocket passes both ways, and waits for its beginning like a request',
   const all: string[] = []
   client.setEncoding('latin1').on('data', (part: string) => all.push(part))
   client.write('GET / HTTP/1.1\r\nhost: x\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
-  await later(50)
+  while (held.counts.held === 0) await later(5)
   held.flow({ key: 'a', ports: { http: portOf(server) } })
   while (!all.join('').includes('101')) await later(10)
   client.write('echo')

@@ -1,4 +1,4 @@
-import { readdirSync, readFileSync } from 'node:fs'
+import { statSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { startTime } from '../../lib/host/launcher/pids.ts'
@@ -79,7 +79,7 @@ test('what ignores every request to end is killed, with all it started', async (
   t.ok(startTime(stray) !== null)
   process.kill(await strays.pid('b'), 'SIGKILL')
   await strays.told('exited', 'b')
-  for (let count = 0; count < 100 && startTime(stray) !== null; count++) await later(10)
+  while (startTime(stray) !== null) await later(10)
   t.is(startTime(stray), null, 'what it left in its group')
 })
 
@@ -122,6 +122,9 @@ test('however much an app prints, its log stays small', async (t) => {
     if (readdirSync(folder).includes('app.log.2')) break
     await later(50)
   }
-  const sizes = readdirSync(folder).map((name) => readFileSync(join(folder, name)).byteLength)
+  // A rotation may rename a file between the listing and the stat.
+  const sizes = readdirSync(folder).map(
+    (name) => statSync(join(folder, name), { throwIfNoEntry: false })?.size ?? 0
+  )
   t.ok(sizes.every((size) => size <= 4 * 1_048_576) && sizes.length <= 4, sizes.join(' '))
 })

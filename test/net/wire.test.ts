@@ -19,6 +19,7 @@ import {
   until,
   type Node
 } from './world.ts'
+import { reservePort } from '../tools/ports.ts'
 
 const steadyMs = (): number => realClock().steadyMs()
 
@@ -58,19 +59,20 @@ test('S37 who knew a peer finds it again without any static peer and any DHT', a
   const kept = [known.wire.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
   const passive = { kept, keep: () => undefined }
   const back = await makeNode(t, network, { passive })
-  await until('trust', () => sameBelief(known, back), 15_000)
+  await until('trust', () => sameBelief(known, back))
   t.is(back.wire.peers().length, 1)
 })
 
 test('a static peer that comes late is reached', async (t) => {
   const network = makeNetwork()
   const keyPair = pairOf('late')
+  const port = await reservePort()
   const early = await makeNode(t, network, {
-    peers: [`127.0.0.1:47311#${Buffer.from(keyPair.key).toString('hex')}`]
+    peers: [`127.0.0.1:${port}#${Buffer.from(keyPair.key).toString('hex')}`]
   })
-  const late = await makeNode(t, network, { knows: [network.first], port: 47_311, keyPair })
-  await until('trust', () => sameBelief(early, late), 15_000)
-  t.is(late.wire.address()?.startsWith('127.0.0.1:47311#'), true)
+  const late = await makeNode(t, network, { knows: [network.first], port, keyPair })
+  await until('trust', () => sameBelief(early, late))
+  t.is(late.wire.address()?.startsWith(`127.0.0.1:${port}#`), true)
 })
 
 test('eight nodes of a DHT: what one says or believes reaches all', async (t) => {

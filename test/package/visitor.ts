@@ -1,12 +1,10 @@
 import { spawnSync, type ChildProcess } from 'node:child_process'
-import { createSocket } from 'node:dgram'
-import { once } from 'node:events'
 import { readFileSync, writeFileSync } from 'node:fs'
-import { createServer } from 'node:net'
 import { join } from 'node:path'
 import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { startScript, stop } from '../demo/proc.ts'
 import { isShown } from '../docs/page.ts'
+import { reservePort } from '../tools/ports.ts'
 
 /** Whatever a page shows comes about by then, on the slowest machine. */
 const withinMs = 180_000
@@ -29,8 +27,8 @@ export class Visitor {
   }
 
   static async come(project: string): Promise<Visitor> {
-    const peers = await quietPort(20_000 + (process.pid % 5_000))
-    return new Visitor(project, { peers, app: await quietPort(26_000 + (process.pid % 5_000)) })
+    const peers = await reservePort()
+    return new Visitor(project, { peers, app: await reservePort() })
   }
 
   /** What a command says on both outputs; its exit number with the error it ends with. */
@@ -136,26 +134,4 @@ async function read(url: string): Promise<string> {
   } catch (error) {
     return String(error)
   }
-}
-
-/**
- * A port that no system hands out by itself, so that nobody takes it between this look and its use;
- * free for both protocols.
- */
-async function quietPort(from: number): Promise<number> {
-  for (let port = from; port < from + 1_000; port++) {
-    const server = createServer()
-    const socket = createSocket('udp4')
-    const opened = Promise.all([once(server, 'listening'), once(socket, 'listening')])
-    server.listen(port, '127.0.0.1')
-    socket.bind(port, '127.0.0.1')
-    const isFree = await opened.then(
-      () => true,
-      () => false
-    )
-    server.close()
-    socket.close()
-    if (isFree) return port
-  }
-  throw new Error(`no port is free from ${from} on`)
 }

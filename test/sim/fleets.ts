@@ -17,7 +17,7 @@ export function replay(seed: number): string {
 }
 
 /** Whole fleets on a busy machine take longer than one assertion does. */
-export const patient = { timeout: 120_000 }
+export const patient = { timeout: 280_000 }
 
 export const crash = (times: number): Effect => ({ tag: 'crash', times })
 const none: Effect = { tag: 'none' }

@@ -1,4 +1,5 @@
 import { join } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { daemonFlags } from '../../../lib/host/launcher/run.ts'
 import { limitMs, Meter, type Outcome, type Setting } from './contest.ts'
 import type { Told } from './peer.ts'
@@ -8,7 +9,8 @@ const bootstrapPort = 49_737
 const startMs = 60_000
 /** The start waits until each node has so many peers, or as many as there are. */
 const peersLeast = 4
-const script = (name: string): string => join(import.meta.dirname, `${name}.js`)
+const meetingScript = fileURLToPath(new URL('./meeting.js', import.meta.url))
+const peerScript = fileURLToPath(new URL('./peer.js', import.meta.url))
 
 /**
  * Nodes with real wires and stores, who meet through a DHT; all begin at once. `off`: without data
@@ -24,10 +26,10 @@ export async function runOurs(
   if (seedPlace === undefined) throw new Error('there is no place for the seed')
   const { address } = net.hub
   const node = [process.execPath, ...daemonFlags]
-  const meeting = new Proc(net.hub, [...node, script('meeting'), address, `${bootstrapPort}`])
+  const meeting = new Proc(net.hub, [...node, meetingScript, address, `${bootstrapPort}`])
   const procs: Proc[] = []
   const env = { BENCH_DATA_PORT: dataPort }
-  const peer = (folder: string): string[] => [...node, script('peer'), join(scratch, folder), at]
+  const peer = (folder: string): string[] => [...node, peerScript, join(scratch, folder), at]
   const at = `${address}:${bootstrapPort}`
   try {
     await meeting.next(startMs)
