@@ -4,8 +4,9 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { parseEnvFile } from '../../lib/cli/node/config/env-file.ts'
 import { readConfig } from '../../lib/cli/node/config/read.ts'
+import { binPath } from '../tools/paths.ts'
 
-const bin = join(import.meta.dirname, '..', '..', 'bin', 'ota-node.js')
+const bin = binPath('ota-node')
 
 test('an environment file is read however an editor saved it', (t) => {
   const text = [

@@ -32,7 +32,7 @@ test('an address is read in z-base-32 and in hex, and written in the first', (t)
   const key = alloc(32).fill(9)
   const text = formatPeer({ host: '127.0.0.1', port: 4_000, key })
   t.alike(parsePeer(text), { host: '127.0.0.1', port: 4_000, key })
-  t.alike(parsePeer(`seed.example.org:65535#${toHex(key)}`).host, 'seed.example.org')
+  t.alike(parsePeer(`seed.example.test:65535#${toHex(key)}`).host, 'seed.example.test')
   t.alike(parseHostPort('h:1'), { host: 'h', port: 1 })
 })
 
@@ -97,7 +97,7 @@ test('three rejects within ten minutes ban for an hour, slower ones never', (t) 
 
 test('one bought range is one subnet, a house or a machine is none', (t) => {
   t.is(subnetOf('203.0.113.9'), subnetOf('203.0.113.200'))
-  t.not(subnetOf('203.0.113.9'), subnetOf('203.0.114.9'))
+  t.not(subnetOf('203.0.113.9'), subnetOf('198.51.100.9'))
   t.is(subnetOf('2001:db8:1:2::3'), subnetOf('2001:db8:1:ffff::1'))
   for (const host of ['127.0.0.1', '10.1.2.3', '192.168.0.9', '172.16.0.1', '100.64.0.1', '::1']) {
     t.is(subnetOf(host), null, host)
