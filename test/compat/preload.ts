@@ -1,0 +1,21 @@
+import { appendFileSync } from 'node:fs'
+import { Socket } from 'node:net'
+
+/**
+ * Loaded into the test process, launchers and daemons. Shifts the clock, so that recorded
+ * statements never expire, and copies launcher messages and control requests to a file.
+ */
+export const preloadUrl = import.meta.url
+
+export const realNow = Date.now.bind(Date)
+Date.now = (): number => realNow() + Number(process.env['COMPAT_CLOCK_OFFSET'] ?? 0)
+
+const write = Reflect.get(Socket.prototype, 'write') as (...args: unknown[]) => boolean
+Socket.prototype.write = function (this: Socket, ...args: unknown[]): boolean {
+  const file = process.env['COMPAT_TRAFFIC']
+  const [text] = args
+  if (file !== undefined && typeof text === 'string' && /^(?:\{.*\}\n$|POST \/)/.test(text)) {
+    appendFileSync(file, `${JSON.stringify(text)}\n`)
+  }
+  return write.apply(this, args)
+}
