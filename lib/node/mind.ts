@@ -5,7 +5,7 @@ import { Participant } from '../replica/participant.ts'
 import type { Ballot } from '../rollout/assent/ballot.ts'
 import type { Condition, Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
-import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
+import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { mayPause, wishAgainst } from '../rollout/decide/operator.ts'
 import { restartAgainst } from '../rollout/stages/restart.ts'
 import { toName } from '../trust/names.ts'
@@ -22,6 +22,7 @@ import { enrolments } from './readings.ts'
 import { Room } from './room.ts'
 import type { Teller } from './teller.ts'
 import type { Operator } from './operator/operator.ts'
+import { rolloutNote } from './notes.ts'
 
 /** Events come in bursts; one look a moment later sees all of them. */
 const lookAfterMs = 20
@@ -52,7 +53,7 @@ export class Mind {
   readonly #firstInstall = new FirstInstallCheck()
   readonly #participant: Participant
   readonly #room: Room
-  #memory: RolloutMemory = emptyMemory
+  #memory: RolloutMemory
   #decision: Decision | null = null
   #isOpen = false
   #cancelTimer: () => void = () => undefined
@@ -67,9 +68,7 @@ export class Mind {
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
     this.#room = new Room({ hands, roomText: parts.roomText ?? nothing })
-    const text = given.parts.machine.notes.get('rollout')
-    // Our own text: the journal has checked that it is whole.
-    if (text !== undefined) this.#memory = JSON.parse(text) as RolloutMemory
+    this.#memory = rolloutNote.read(given.parts.machine.notes)
   }
 
   get decision(): Decision | null {
@@ -183,7 +182,7 @@ export class Mind {
   async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
     if (memory === this.#memory) return
     const { parts } = this.#given
-    await parts.machine.note('rollout', JSON.stringify(memory))
+    await parts.machine.note(rolloutNote.key, rolloutNote.encode(memory))
     const isEnrolled = enrolments(memory) > enrolments(this.#memory)
     this.#memory = memory
     if (isEnrolled) await parts.readings?.cut(nowMs)

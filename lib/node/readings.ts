@@ -6,6 +6,7 @@ import type { Measured } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 import { bucketOf, rateBucketOf, Sketch } from '../rollout/gate/sketch.ts'
 import type { MetricSpec } from '../rollout/plan/extras.ts'
+import * as json from '../records/json-format.ts'
 
 /** One number that the app reported of itself. */
 export interface Reading {
@@ -58,7 +59,7 @@ export class Readings {
       const bytes = await disk.read(path)
       return new Readings(disk, log, { path, spans: bytes === null ? [] : spansIn(toText(bytes)) })
     } catch (error) {
-      if (!isOtaError(error) && !(error instanceof SyntaxError)) throw error
+      if (!isOtaError(error)) throw error
       log('readings-unread', { path })
       return new Readings(disk, log, { path, spans: [] })
     }
@@ -151,19 +152,28 @@ function bucket(
   return rateBucketOf(rate(before), rate(after), { scale, bad, denMin })
 }
 
-type Kept = readonly [number, string, readonly (readonly [string, number, [number, number][]])[]]
+/** Metric name, sum, and the cells of its sketch. */
+const storedTally = json.tuple(
+  json.string,
+  json.number,
+  json.array(json.tuple(json.number, json.number))
+)
+/** For each span: start time, release and tallies. */
+const fileFormat = json.array(json.tuple(json.number, json.string, json.array(storedTally)))
 
 function textOf(spans: readonly Span[]): string {
-  const kept = spans.map(({ fromMs, release, tallies }): Kept => {
-    const all = [...tallies].map(([name, { sketch, sum }]) => [name, sum, sketch.cells()] as const)
-    return [fromMs, release, all]
-  })
-  return JSON.stringify(kept)
+  return json.stringify(
+    fileFormat,
+    spans.map(({ fromMs, release, tallies }) => [
+      fromMs,
+      release,
+      [...tallies].map(([name, { sketch, sum }]) => [name, sum, sketch.cells()])
+    ])
+  )
 }
 
-/** Our own text, replaced whole: it is whole or was never written. */
 function spansIn(text: string): Span[] {
-  return (JSON.parse(text) as readonly Kept[]).map(([fromMs, release, all]) => ({
+  return json.parse(fileFormat, text, 'the readings').map(([fromMs, release, all]) => ({
     fromMs,
     release,
     tallies: new Map(all.map(([name, sum, cells]) => [name, { sum, sketch: Sketch.of(cells) }]))

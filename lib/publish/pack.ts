@@ -10,6 +10,7 @@ import type { Artifact, CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 import { fromName, toName, toShortName } from '../trust/names.ts'
 import type { Desk } from './desk.ts'
+import * as json from '../records/json-format.ts'
 
 /** A folder that was packed: what a release says of it, and where it lies. */
 export interface PackFile {
@@ -176,52 +177,41 @@ export async function readParams(desk: Desk, folder: string): Promise<Bytes | nu
   return (await desk.disk.stat(path))?.type === 'file' ? await desk.disk.read(path) : null
 }
 
+const z32 = json.converted(json.string, (name) => fromName(name), toName)
+
+const coreFormat = json.object<CoreRef>({
+  key: ['key', z32],
+  blocks: ['blocks', json.count],
+  bytes: ['bytes', json.count]
+})
+
+const packFormat = json.object<Artifact & Pick<PackFile, 'folder'>>(
+  {
+    folder: ['folder', json.string],
+    component: ['component', json.string],
+    platform: ['platform', json.string],
+    treeDigest: ['treeDigest', z32],
+    entries: ['entries', json.count],
+    bytes: ['bytes', json.count],
+    tree: ['tree', coreFormat],
+    patch: ['patch', json.withDefault(json.nullable(coreFormat), null)]
+  },
+  { head: HEAD }
+)
+
 /** The pack file: one line of JSON. */
 export function encodePackFile({ artifact, folder }: PackFile): Bytes {
-  const { component, platform, entries, bytes } = artifact
-  const tree = coreToJson(artifact.tree)
-  const patch = artifact.patch === null ? null : coreToJson(artifact.patch)
-  const digest = toName(artifact.treeDigest)
-  const value = {
-    head: HEAD,
-    folder,
-    component,
-    platform,
-    treeDigest: digest,
-    entries,
-    bytes,
-    tree,
-    patch
-  }
-  return fromText(`${JSON.stringify(value)}\n`)
+  return fromText(`${json.stringify(packFormat, { ...artifact, folder })}\n`)
 }
 
 /** Reads a pack file; `NOT_CANONICAL` when it is none. */
 export function decodePackFile(bytes: Bytes, path: string): PackFile {
-  const value = parseObject(bytes, path)
-  if (value['head'] !== HEAD) throw notPack(path)
-  const patch = value['patch'] ?? null
-  return {
-    folder: textOf(value['folder'], path),
-    artifact: {
-      component: textOf(value['component'], path),
-      platform: textOf(value['platform'], path),
-      treeDigest: fromName(textOf(value['treeDigest'], path)),
-      entries: countOf(value['entries'], path),
-      bytes: countOf(value['bytes'], path),
-      tree: coreFromJson(value['tree'], path),
-      patch: patch === null ? null : coreFromJson(patch, path)
-    }
-  }
-}
-
-function coreFromJson(value: unknown, path: string): CoreRef {
-  const core = objectOf(value, path)
-  return {
-    key: fromName(textOf(core['key'], path)),
-    blocks: countOf(core['blocks'], path),
-    bytes: countOf(core['bytes'], path)
-  }
+  const { folder, ...artifact } = json.parseOr(packFormat, toText(bytes), (problem): never => {
+    throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {
+      hint: 'make one: ota-publish pack DIR -o FILE'
+    })
+  })
+  return { folder, artifact }
 }
 
 function artifactOf(pack: Pack, platform: string): Artifact {
@@ -239,40 +229,4 @@ function artifactOf(pack: Pack, platform: string): Artifact {
 function checkPlatform(platform: string): void {
   if (PLATFORM.test(platform)) return
   throw new OtaError('USAGE', `"${platform}" is no platform`, { hint: 'write it as linux-x64' })
-}
-
-function coreToJson({ key, blocks, bytes }: CoreRef): Readonly<Record<string, string | number>> {
-  return { key: toName(key), blocks, bytes }
-}
-
-function parseObject(bytes: Bytes, path: string): Readonly<Record<string, unknown>> {
-  try {
-    const value: unknown = JSON.parse(toText(bytes))
-    return objectOf(value, path)
-  } catch (cause) {
-    if (cause instanceof SyntaxError) throw notPack(path, cause)
-    throw cause
-  }
-}
-
-function objectOf(value: unknown, path: string): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw notPack(path)
-  return Object.fromEntries(Object.entries(value))
-}
-
-function textOf(value: unknown, path: string): string {
-  if (typeof value !== 'string') throw notPack(path)
-  return value
-}
-
-function countOf(value: unknown, path: string): number {
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw notPack(path)
-  return value
-}
-
-function notPack(path: string, cause?: unknown): OtaError {
-  return new OtaError('NOT_CANONICAL', `${path} is not a pack file`, {
-    hint: 'make one: ota-publish pack DIR -o FILE',
-    cause
-  })
 }

@@ -14,7 +14,7 @@ import type { NodeParts } from '../ports.ts'
 import type { Queue } from '../queue.ts'
 import type { Teller } from '../teller.ts'
 import type { EraView } from '../views.ts'
-import { memoryNote, readMemory } from './start.ts'
+import { erasNote } from '../notes.ts'
 import type { Unfit } from '../operator/words.ts'
 
 export interface ErasParts {
@@ -53,7 +53,7 @@ export class Eras {
 
   constructor(given: ErasParts) {
     this.#given = given
-    this.#memory = readMemory(given.parts.machine.notes)
+    this.#memory = erasNote.read(given.parts.machine.notes)
   }
 
   close(): void {
@@ -132,7 +132,7 @@ export class Eras {
       backing: (plan) => (parts.wire.settled(0) ? backingOf(parts.pool, plan, nowMs()) : unheard)
     })
     if (step.memory !== this.#memory) {
-      await parts.machine.note(memoryNote, JSON.stringify(step.memory))
+      await parts.machine.note(erasNote.key, erasNote.encode(step.memory))
       this.#memory = step.memory
     }
     this.#states = step.eras

@@ -1,17 +1,9 @@
 import { unheard } from '../../rollout/eras/signal.ts'
-import { noEras, stepEras, type EraMemory } from '../../rollout/eras/step.ts'
+import { stepEras } from '../../rollout/eras/step.ts'
 import { erasOf } from '../../rollout/eras/table.ts'
 import type { Believed } from '../../trust/belief/believed.ts'
 import type { EraPorts } from './ports.ts'
-
-/** Under this note of the journal a node keeps what has begun. */
-export const memoryNote = 'eras'
-
-/** Reads the note back. Our own text: the journal has checked that it is whole. */
-export function readMemory(notes: ReadonlyMap<string, string>): EraMemory {
-  const text = notes.get(memoryNote)
-  return text === undefined ? noEras : (JSON.parse(text) as EraMemory)
-}
+import { erasNote } from '../notes.ts'
 
 /** What a daemon knows before it starts anything. */
 export interface AtStart {
@@ -32,7 +24,7 @@ export async function parkedAtStart(
 ): Promise<readonly string[]> {
   const { eras } = stepEras({
     plans: believed.trust === null ? null : erasOf(believed),
-    memory: readMemory(notes),
+    memory: erasNote.read(notes),
     nowMs,
     isClockOff: false,
     counters: {},

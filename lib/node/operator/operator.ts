@@ -3,15 +3,8 @@ import type { Hands } from '../hands.ts'
 import type { NodeParts } from '../ports.ts'
 import type { Queue } from '../queue.ts'
 import type { Teller } from '../teller.ts'
-import {
-  afterInstall,
-  among,
-  holdEndMs,
-  readWords,
-  wordsNote,
-  type Unfit,
-  type Words
-} from './words.ts'
+import { afterInstall, among, holdEndMs, type Unfit, type Words } from './words.ts'
+import { overridesNote } from '../notes.ts'
 
 export interface OperatorParts {
   readonly machine: Pick<NodeParts['machine'], 'notes' | 'note'>
@@ -39,7 +32,7 @@ export class Operator {
 
   constructor(parts: OperatorParts) {
     this.#parts = parts
-    this.#words = readWords(parts.machine.notes)
+    this.#words = overridesNote.read(parts.machine.notes)
     parts.teller.onEvent((event, facts) => this.#hear(event, facts))
   }
 
@@ -148,9 +141,9 @@ export class Operator {
   /** Durable first. Within the queue only. */
   async #keep(words: Words): Promise<boolean> {
     if (words === this.#words) return false
-    const text = JSON.stringify(words)
-    if (text === JSON.stringify(this.#words)) return false
-    await this.#parts.machine.note(wordsNote, text)
+    const text = overridesNote.encode(words)
+    if (text === overridesNote.encode(this.#words)) return false
+    await this.#parts.machine.note(overridesNote.key, text)
     this.#words = words
     return true
   }

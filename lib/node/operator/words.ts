@@ -28,15 +28,6 @@ export const noWords: Words = {
   labels: {}
 }
 
-/** The note under which words are kept. */
-export const wordsNote = 'words'
-
-/** Reads the note back. Our own text: the journal has checked that it is whole. */
-export function readWords(notes: ReadonlyMap<string, string>): Words {
-  const text = notes.get(wordsNote)
-  return text === undefined ? noWords : { ...noWords, ...(JSON.parse(text) as Partial<Words>) }
-}
-
 /** A release that took charge is applied: what was said to bring it about is done with. */
 export function afterInstall(words: Words, release: string | null): Words {
   if (release === null) return words

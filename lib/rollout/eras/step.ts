@@ -7,6 +7,8 @@ import {
   type Signal
 } from './signal.ts'
 import { byBeginning, type EraDate, type EraPlan } from './table.ts'
+import { stringify } from '../../records/json-format.ts'
+import { eraPlanFormat } from './memory-format.ts'
 
 /** What a node keeps of an era, so that it never begins twice and never ends. Plain JSON. */
 export interface KeptEra extends Signal {
@@ -151,7 +153,7 @@ function shown(
 
 /** Of one name and number there may be two after all, and terms of the lower id. */
 function isSamePlan(a: EraPlan, b: EraPlan): boolean {
-  return a.seq === b.seq && JSON.stringify(a) === JSON.stringify(b)
+  return a.seq === b.seq && stringify(eraPlanFormat, a) === stringify(eraPlanFormat, b)
 }
 
 /** When something changes by itself: the date, and the end of the vote on it. */

@@ -1,0 +1,108 @@
+import * as json from '../records/json-format.ts'
+import {
+  causeFormat,
+  rolloutMemoryFormat,
+  treatmentFormat
+} from '../rollout/decide/memory-format.ts'
+import { emptyMemory } from '../rollout/decide/memory.ts'
+import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
+import { noEras } from '../rollout/eras/step.ts'
+import { noWords, type Words } from './operator/words.ts'
+import type { Checks, Remembered, Restart, ShadowFound } from './remembered.ts'
+
+/** A value that the journal stores as JSON text under a fixed key. */
+interface Note<T> {
+  readonly key: string
+  /** Throws `JOURNAL_DAMAGED` for an invalid note: a default could silently drop a pin. */
+  readonly read: (notes: ReadonlyMap<string, string>) => T
+  readonly encode: (value: T) => string
+}
+
+function note<T>(key: string, format: json.Format<T>, absent: NoInfer<T>): Note<T> {
+  return {
+    key,
+    read: (notes) => {
+      const text = notes.get(key)
+      return text === undefined ? absent : json.parse(format, text, `journal note "${key}"`)
+    },
+    encode: (value) => json.stringify(format, value)
+  }
+}
+
+const releases = json.array(json.string)
+const verdict = json.oneOf('off', 'unavailable', 'pass', 'fail')
+
+const hold = json.object<NonNullable<Words['hold']>>({
+  untilMs: ['untilMs', json.nullable(json.number)],
+  reason: ['reason', json.string]
+})
+
+const overrides = json.object<Words>({
+  hold: ['hold', json.withDefault(json.nullable(hold), null)],
+  pinned: ['pinned', json.withDefault(json.nullable(json.string), null)],
+  skipped: ['skipped', json.withDefault(releases, [])],
+  now: ['now', json.withDefault(releases, [])],
+  skipWindow: ['skipWindow', json.withDefault(releases, [])],
+  labels: ['labels', json.withDefault(json.record(json.string), {})]
+})
+
+const checks = json.object<Checks>({
+  release: ['release', json.string],
+  shadow: ['shadow', verdict],
+  phoneHome: ['phoneHome', verdict]
+})
+
+const shadowResult = json.object<ShadowFound>({
+  release: ['release', json.string],
+  resume: ['resume', json.number],
+  result: ['result', json.oneOf('ok', 'fail', 'unable')],
+  cause: ['cause', causeFormat]
+})
+
+const restart = json.object<Restart>({
+  op: ['op', json.number],
+  atMs: ['atMs', json.number],
+  state: ['state', json.oneOf('running', 'failed', 'kept')],
+  cause: ['cause', causeFormat]
+})
+
+export const rolloutNote = note('rollout', rolloutMemoryFormat, emptyMemory)
+export const erasNote = note('eras', eraMemoryFormat, noEras)
+export const overridesNote = note('words', overrides, noWords)
+
+const stateNotes: { readonly [K in keyof Remembered]: Note<Remembered[K]> } = {
+  treatment: note('treatment', json.nullable(treatmentFormat), null),
+  attempts: note('attempts', json.record(json.number), {}),
+  cores: note('cores', releases, []),
+  applied: note('applied', releases, []),
+  checks: note('checks', json.nullable(checks), null),
+  shadowed: note('shadowed', json.nullable(shadowResult), null),
+  restarted: note('restarted', json.nullable(restart), null)
+}
+
+/** Reads the notes that `notesOf` wrote. None of them authorizes anything. */
+export function readRemembered(notes: ReadonlyMap<string, string>): Remembered {
+  return {
+    treatment: stateNotes.treatment.read(notes),
+    attempts: stateNotes.attempts.read(notes),
+    cores: stateNotes.cores.read(notes),
+    applied: stateNotes.applied.read(notes),
+    checks: stateNotes.checks.read(notes),
+    shadowed: stateNotes.shadowed.read(notes),
+    restarted: stateNotes.restarted.read(notes)
+  }
+}
+
+/** The notes that changed, as key and text. */
+export function notesOf(
+  before: Remembered,
+  after: Remembered
+): readonly (readonly [string, string])[] {
+  const encode = <K extends keyof Remembered>(field: K, value: Remembered[K]) =>
+    [stateNotes[field].key, stateNotes[field].encode(value)] as const
+  // The type of `stateNotes` has exactly these keys.
+  const fields = Object.keys(stateNotes) as (keyof Remembered)[]
+  return fields
+    .filter((field) => before[field] !== after[field])
+    .map((field) => encode(field, after[field]))
+}

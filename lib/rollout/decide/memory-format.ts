@@ -1,0 +1,132 @@
+import type { Metric } from '../../records/evidence/evidence.ts'
+import * as json from '../../records/json-format.ts'
+import type { Treatment } from './input.ts'
+import type { CensusMemory, EraWordMemory, Mine, RolloutMemory, Run, Stood } from './memory.ts'
+
+export const causeFormat = json.oneOf(
+  'none',
+  'crash-loop',
+  'health',
+  'taken-back',
+  'egress',
+  'migration',
+  'hand-over',
+  'shadow'
+)
+
+/** The node's `treatment` note and the library's `trial`. The release is stored as z32. */
+export const treatmentFormat = json.object<
+  Omit<Treatment, 'release'> & { readonly release: string }
+>({
+  release: ['release', json.string],
+  resume: ['resume', json.number],
+  startedMs: ['startedMs', json.number],
+  state: ['state', json.oneOf('running', 'failed')],
+  cause: ['cause', causeFormat],
+  tries: ['tries', json.number]
+})
+
+const metric = json.object<Metric>({
+  checkpoint: ['checkpoint', json.number],
+  metric: ['metric', json.number],
+  bucket: ['bucket', json.number]
+})
+
+const failure = json.object<NonNullable<Mine['failed']>>({
+  cause: ['cause', causeFormat],
+  tries: ['tries', json.number]
+})
+
+const enrolment = json.object<Mine>({
+  arm: ['arm', json.oneOf('treated', 'control')],
+  stage: ['stage', json.number],
+  stratum: ['stratum', json.number],
+  enrolMs: ['enrolMs', json.number],
+  speaks: ['speaks', json.boolean],
+  seq: ['seq', json.number],
+  over: ['over', json.boolean],
+  restarts: ['restarts', json.optional(json.oneOf(true))],
+  sinceMs: ['sinceMs', json.optional(json.number)],
+  reserve: ['reserve', json.optional(json.boolean)],
+  dataMask: ['dataMask', json.optional(json.number)],
+  metrics: ['metrics', json.optional(json.array(metric))],
+  failed: ['failed', json.optional(failure)]
+})
+
+const suspension = json.object<Stood>({
+  sinceMs: ['sinceMs', json.number],
+  byPeople: ['byPeople', json.boolean]
+})
+
+const phase = json.oneOf(
+  'waiting',
+  'shadow',
+  'filling',
+  'baking',
+  'hold',
+  'pending-halt',
+  'halted',
+  'stalled',
+  'completed',
+  'ended'
+)
+
+const run = json.object<Run>({
+  resume: ['resume', json.number],
+  phase: ['phase', phase],
+  stage: ['stage', json.number],
+  seenMs: ['seenMs', json.number],
+  startMs: ['startMs', json.number],
+  bakeMs: ['bakeMs', json.nullable(json.number)],
+  bakeTimes: ['bakeTimes', json.oneOf(1, 2)],
+  enrolledAtBake: ['enrolledAtBake', json.number],
+  held: ['held', json.boolean],
+  heldSinceMs: ['heldSinceMs', json.nullable(json.number)],
+  stood: ['stood', json.optional(json.nullable(suspension))],
+  lapsedMs: ['lapsedMs', json.optional(json.nullable(json.number))],
+  openHeldMs: ['openHeldMs', json.optional(json.number)],
+  solo: ['solo', json.boolean],
+  unchecked: ['unchecked', json.optional(json.boolean)],
+  toldShadow: ['toldShadow', json.optional(json.boolean)],
+  away: ['away', json.boolean],
+  crossedMs: ['crossedMs', json.nullable(json.number)],
+  haltStage: ['haltStage', json.nullable(json.number)],
+  learnedMs: ['learnedMs', json.nullable(json.number)],
+  mine: ['mine', json.array(enrolment)],
+  saidStage: ['saidStage', json.number],
+  saidWord: ['saidWord', json.oneOf('none', 'widen-to', 'halted', 'completed')],
+  nextMs: ['nextMs', json.nullable(json.number)],
+  front: ['front', json.record(json.number)],
+  late: ['late', json.array(json.string)],
+  doubled: ['doubled', json.boolean],
+  calledUp: ['calledUp', json.optional(json.boolean)],
+  failedMs: ['failedMs', json.nullable(json.number)],
+  failedTries: ['failedTries', json.number]
+})
+
+const census = json.object<CensusMemory>({
+  anchor: ['anchor', json.string],
+  interval: ['interval', json.number],
+  dueMs: ['dueMs', json.number],
+  said: ['said', json.boolean],
+  told: ['told', json.array(json.string)],
+  quietUntil: ['quietUntil', json.optional(json.number)],
+  reportsFrom: ['reportsFrom', json.optional(json.number)],
+  seen: ['seen', json.optional(json.number)]
+})
+
+const eraSignal = json.object<EraWordMemory>({
+  anchor: ['anchor', json.string],
+  interval: ['interval', json.number],
+  dueMs: ['dueMs', json.number],
+  told: ['told', json.array(json.string)]
+})
+
+/** Stored in the node's `rollout` note and in the library's `memory.json`. */
+export const rolloutMemoryFormat = json.object<RolloutMemory>({
+  v: ['v', json.oneOf(1)],
+  runs: ['runs', json.record(run)],
+  census: ['census', json.nullable(census)],
+  aborted: ['aborted', json.record(json.number)],
+  eraWord: ['eraWord', json.optional(json.nullable(eraSignal))]
+})
