@@ -32,14 +32,17 @@ export class Observations {
 
   contract(): Contract {
     const subjects = [...this.#subjects.keys()].toSorted()
-    return Object.fromEntries(subjects.map((s) => [s, [...(this.#subjects.get(s) ?? [])].toSorted()]))
+    return Object.fromEntries(
+      subjects.map((s) => [s, [...(this.#subjects.get(s) ?? [])].toSorted()])
+    )
   }
 }
 
 function flatten(value: unknown, path: string, detail: Detail): string[] {
   if (value === undefined) return []
   const own = path === '' ? [] : [path]
-  if (Array.isArray(value)) return [...own, ...value.flatMap((v) => flatten(v, `${path}[]`, detail))]
+  if (Array.isArray(value))
+    return [...own, ...value.flatMap((v) => flatten(v, `${path}[]`, detail))]
   if (typeof value === 'object' && value !== null) {
     const fields = Object.entries(value).flatMap(([key, field]) => {
       const name = detail !== 'values' && ID.test(key) ? '*' : key

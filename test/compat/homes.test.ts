@@ -14,7 +14,8 @@ test('homes, keys and bundles of the release open and work', { timeout: 200_000 
   await w.settled('node', { 'running.label': '1.0.0' })
   t.is(await w.app('node', '/2'), 'second', 'rollback keeps the data')
 
-  const succeeds = (lines: unknown[], what: string): void => t.is(at(lines.at(-1), 'ok'), true, what)
+  const succeeds = (lines: unknown[], what: string): void =>
+    t.is(at(lines.at(-1), 'ok'), true, what)
   succeeds(await w.publish(current, 'verify @r2.req @r2.sig'), 'request and signature')
   succeeds(await w.publish(current, 'keys import @signer.key --home @other'), 'exported key')
   succeeds(await w.publish(current, 'propose @x64.pack --kind code -o @again.req'), 'pack file')

@@ -1,4 +1,4 @@
-import { lstatSync, readdirSync } from 'node:fs'
+import { lstatSync } from 'node:fs'
 import { at, jsonLines, type Workspace } from './workspace.ts'
 
 /** Database internals, the app's own files, and files that exist only while a node runs. */
@@ -6,7 +6,7 @@ const IGNORED = /\/db\/|\/(?:versions|state)\/[^/]+\/|\/run\/(?!app\.json|launch
 
 /** Records file names, the fields of JSON files, journal lines, notes and log events. */
 export function observeFiles(w: Workspace): void {
-  for (const name of readdirSync(w.root, { recursive: true, encoding: 'utf8' })) {
+  for (const name of w.list()) {
     const isStored = /^(?:node|library|publisher)\/|\.pack$/.test(name) && !IGNORED.test(name)
     if (!isStored || !lstatSync(w.path(name)).isFile()) continue
     const pattern = name.replace(/[a-z0-9]{16,}|\d+/g, '*')

@@ -21,14 +21,22 @@ const UNSTABLE: readonly RegExp[] = [
   /runs\.\*\.\w+Ms:|runs\.\*\.(?:front\.|late\[)/
 ]
 
+function isStable(text: string): boolean {
+  return !UNSTABLE.some((pattern) => pattern.test(text))
+}
+
 function save(name: string, contract: Contract): void {
-  const isStable = (text: string): boolean => !UNSTABLE.some((pattern) => pattern.test(text))
   const lines = Object.entries(contract)
     .filter(([subject]) => isStable(`${subject}: `))
     .map(([subject, all]) => {
       const stable = all.filter((entry) => isStable(`${subject}: ${entry}`))
       // `a.b=c` implies `a.b` and `a`.
-      const needed = stable.filter((entry) => !stable.some((other) => other.startsWith(entry) && /^[.:=[]/.test(other.slice(entry.length))))
+      const needed = stable.filter(
+        (entry) =>
+          !stable.some(
+            (other) => other.startsWith(entry) && /^[.:=[]/.test(other.slice(entry.length))
+          )
+      )
       return `${JSON.stringify(subject)}: ${JSON.stringify(subject === 'files' ? stable : needed)}`
     })
   writeFileSync(fixturePath(name), `{\n${lines.join(',\n')}\n}\n`)
@@ -38,7 +46,11 @@ function save(name: string, contract: Contract): void {
 async function record(name: string, observe: (w: Workspace) => Promise<Contract>): Promise<void> {
   const run = async (): Promise<Contract> => {
     const w = new Workspace()
-    return await observe(w).finally(() => w.close())
+    try {
+      return await observe(w)
+    } finally {
+      await w.close()
+    }
   }
   const [first, second] = [await run(), await run()]
   const common = Object.entries(first).flatMap(([subject, entries]) => {

@@ -134,7 +134,12 @@ async function queryNode(w: Workspace, build: Build): Promise<void> {
 
 async function queryPublisher(w: Workspace, build: Build): Promise<void> {
   const id = String(at(await w.publish(build, 'log'), '0.data.id'))
-  const bad = String(at(w.events('node', 'report').find((e) => at(e, 'result') === 'failed'), 'release'))
+  const bad = String(
+    at(
+      w.events('node', 'report').find((e) => at(e, 'result') === 'failed'),
+      'release'
+    )
+  )
   for (const command of [
     `show ${id}`,
     `brake ${bad} --reason crashes --alone ${LOOPBACK} +key`,

@@ -19,7 +19,8 @@ function contractOf(value: object, subject = 'event'): Contract {
 
 test('a contract allows added fields and reworded text, and detects renames', (t) => {
   const value = { state: 'idle', message: 'done', list: [{ count: 1 }], pin: null }
-  const changed = (change: object): string[] => missing(contractOf(value), contractOf({ ...value, ...change }))
+  const changed = (change: object): string[] =>
+    missing(contractOf(value), contractOf({ ...value, ...change }))
   t.alike(changed({ added: 1, message: 'finished' }), [])
   t.alike(changed({ state: 'ready' }), ['event: state=idle'])
   t.alike(changed({ pin: undefined }), ['event: pin'])

@@ -42,6 +42,14 @@ export class Workspace {
     return join(this.root, name)
   }
 
+  /** All paths below `folder`, parents first, without following links. */
+  list(folder = ''): string[] {
+    return fs.readdirSync(this.path(folder), { withFileTypes: true }).flatMap((entry) => {
+      const name = join(folder, entry.name)
+      return entry.isDirectory() ? [name, ...this.list(name)] : [name]
+    })
+  }
+
   read(name: string): string {
     return fs.readFileSync(this.path(name), 'utf8')
   }
@@ -80,7 +88,8 @@ export class Workspace {
     if (!exits.includes(exit)) throw new Error(`${command}: exit ${exit}\n${errors}${output}`)
     const lines = jsonLines(output)
     const name = /^[a-z]+(?: [a-z]+(?= |$))?/.exec(command)?.[0] ?? command
-    for (const line of lines) this.seen.add(`ota-${program} ${name} > ${String(at(line, 'tag'))}`, line)
+    for (const line of lines)
+      this.seen.add(`ota-${program} ${name} > ${String(at(line, 'tag'))}`, line)
     return lines
   }
 
@@ -118,7 +127,9 @@ export class Workspace {
 
   /** Reads a record of the app, or writes it if `body` is given. */
   async app(home: string, path: string, body?: string): Promise<string> {
-    const port = String(at(this.events(home, 'listening').at(-1), 'address')).split(':').at(-1)
+    const port = String(at(this.events(home, 'listening').at(-1), 'address'))
+      .split(':')
+      .at(-1)
     return await http({ host: '127.0.0.1', port, path, method: body ? 'PUT' : 'GET' }, body)
   }
 
@@ -149,7 +160,9 @@ export class Workspace {
     while (!(await condition())) {
       const hasExited = [...this.#launchers.values()].some((child) => child.exitCode !== null)
       if (hasExited || performance.now() > deadline) {
-        const logs = [...this.#launchers.keys()].map((home) => this.read(`${home}.log`).slice(-3_000))
+        const logs = [...this.#launchers.keys()].map((home) =>
+          this.read(`${home}.log`).slice(-3_000)
+        )
         throw new Error(`gave up waiting until ${what}\n${logs.join('\n')}`)
       }
       await sleep(200)
