@@ -8,6 +8,7 @@ import { SerialQueue } from '../base/queue.ts'
 import { sleep } from '../base/sleep.ts'
 import type { KeyPair } from '../trust/keys.ts'
 import { atDoor } from './failure.ts'
+import * as json from '../records/json-format.ts'
 
 /** How often peers are looked over while their lengths are asked for. */
 const lookEveryMs = 200
@@ -17,6 +18,11 @@ interface Mark {
   readonly length: number
   readonly treeHash: Bytes
 }
+
+const markFormat = json.object<Mark>({
+  length: ['length', json.count],
+  treeHash: ['treeHash', json.converted(json.matching(/^[0-9a-f]{64}$/), fromHex, toHex)]
+})
 
 /**
  * The feed a signer writes. Its length is kept beside the store, synced, because a store can lose
@@ -97,7 +103,7 @@ export class OwnFeed {
     await this.#checkMark()
     const { length } = await atDoor('append', async () => await this.#core.append(block))
     const treeHash = await this.#core.treeHash(length)
-    const text = `${JSON.stringify({ length, treeHash: toHex(treeHash) })}\n`
+    const text = `${json.stringify(markFormat, { length, treeHash })}\n`
     await this.#disk.writeDurable(this.#markFile, fromText(text))
     this.#mark = { length, treeHash }
     return length - 1
@@ -126,23 +132,6 @@ function wouldFork(why: string): OtaError {
 
 function decodeMark(bytes: Bytes | null): Mark | null {
   if (bytes === null) return null
-  const value: unknown = parse(toText(bytes))
-  if (typeof value === 'object' && value !== null && 'length' in value && 'treeHash' in value) {
-    const { length, treeHash } = value
-    if (Number.isSafeInteger(length) && typeof treeHash === 'string' && treeHash.length === 64) {
-      return { length: Number(length), treeHash: fromHex(treeHash) }
-    }
-  }
-  throw new OtaError('JOURNAL_DAMAGED', 'the high-water mark of the own feed is unreadable', {
-    hint: 'ask peers for the length of the feed before anything is appended to it'
-  })
-}
-
-function parse(text: string): unknown {
-  try {
-    return JSON.parse(text)
-  } catch (error) {
-    if (error instanceof SyntaxError) return null
-    throw error
-  }
+  const hint = 'ask peers for the length of the feed before anything is appended to it'
+  return json.parse(markFormat, toText(bytes), 'the high-water mark of the own feed', hint)
 }

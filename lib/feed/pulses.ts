@@ -3,9 +3,15 @@ import type { Disk } from '../base/ports.ts'
 import { SerialQueue } from '../base/queue.ts'
 import { HOUR } from '../base/units.ts'
 import { alive, beat, type Look, type Pulse } from './pulse.ts'
+import * as json from '../records/json-format.ts'
 
 /** Silence is written down as often: a restart may forget so much of it. */
 const noteEveryMs = HOUR
+
+const fileFormat = json.object<Pulse>({
+  silentMs: ['silentMs', json.count],
+  isDead: ['isDead', json.boolean]
+})
 
 /**
  * The pulse of each feed, with its silence in a plain file beside the proofs against others: a node
@@ -32,7 +38,7 @@ export class Pulses {
       const [, name] = /^([0-9a-f]{64})\.silent$/.exec(file) ?? []
       const bytes = name === undefined ? null : await disk.read(`${folder}/${file}`)
       // A note that cannot be read begins at zero: it only delays an alarm.
-      const pulse = bytes === null ? null : parsePulse(toText(bytes))
+      const pulse = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
       if (name !== undefined && pulse !== null) noted.set(name, pulse)
     }
     return new Pulses(disk, folder, noted)
@@ -73,21 +79,6 @@ export class Pulses {
     const file = `${this.#folder}/${name}.silent`
     if (pulse.silentMs === 0) return await this.#disk.remove(file)
     await this.#disk.makeFolder(this.#folder)
-    await this.#disk.writeDurable(file, fromText(`${JSON.stringify(pulse)}\n`))
+    await this.#disk.writeDurable(file, fromText(`${json.stringify(fileFormat, pulse)}\n`))
   }
-}
-
-function parsePulse(text: string): Pulse | null {
-  let value: unknown
-  try {
-    value = JSON.parse(text)
-  } catch (error) {
-    if (error instanceof SyntaxError) return null
-    throw error
-  }
-  if (typeof value !== 'object' || value === null) return null
-  if (!('silentMs' in value) || !('isDead' in value)) return null
-  const { silentMs, isDead } = value
-  if (!Number.isSafeInteger(silentMs) || typeof isDead !== 'boolean') return null
-  return { silentMs: Math.max(0, Number(silentMs)), isDead }
 }

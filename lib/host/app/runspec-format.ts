@@ -2,22 +2,26 @@ import * as json from '../../records/json-format.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
 import { stopSignals } from '../launcher/config.ts'
 import type { Limits, RunSpec } from './runspec.ts'
+import { defaultDrainMaxMs, defaultStallMaxMs } from '../../records/ota-json/serve.ts'
 
 const strings = json.array(json.string)
+const proxyProtocol = json.optional(json.oneOf('v1', 'v2'))
 const policy = json.oneOf('off', 'prefer', 'require')
 const stateClass = json.oneOf('none', 'snapshot', 'append-only', 'external')
 const responsibility = json.either(json.either(json.number, json.oneOf('app')), strings)
 
 const probe = json.variant<Probe, 'tag'>('tag', {
-  http: json.object({
+  http: json.object<Extract<Probe, { tag: 'http' }>>({
     tag: ['tag', json.oneOf('http')],
     listen: ['listen', json.string],
+    proxyProtocol: ['proxyProtocol', proxyProtocol],
     path: ['path', json.string],
     expect: ['expect', json.number]
   }),
-  tcp: json.object({
+  tcp: json.object<Extract<Probe, { tag: 'tcp' }>>({
     tag: ['tag', json.oneOf('tcp')],
-    listen: ['listen', json.string]
+    listen: ['listen', json.string],
+    proxyProtocol: ['proxyProtocol', proxyProtocol]
   }),
   command: json.object({
     tag: ['tag', json.oneOf('command')],
@@ -32,6 +36,7 @@ const probe = json.variant<Probe, 'tag'>('tag', {
 const listen = json.object<RunSpec['listen'][number]>({
   name: ['name', json.string],
   address: ['address', json.string],
+  proxyProtocol: ['proxyProtocol', proxyProtocol],
   spares: ['spares', json.withDefault(json.number, 0)]
 })
 
@@ -47,8 +52,9 @@ const shadow = json.object<RunSpec['shadow']>({
   windowMs: ['windowMs', json.number]
 })
 
-/** The file `versions/<release>.run`. */
-export const runSpecFormat = json.object<RunSpec>({
+type Stored = Omit<RunSpec, 'stallMaxMs'> & Partial<Pick<RunSpec, 'stallMaxMs'>>
+
+const stored = json.object<Stored>({
   v: ['v', json.oneOf(1)],
   release: ['release', json.string],
   name: ['name', json.string],
@@ -74,6 +80,7 @@ export const runSpecFormat = json.object<RunSpec>({
   observeMs: ['observeMs', json.number],
   lingerMs: ['lingerMs', json.number],
   drainMaxMs: ['drainMaxMs', json.number],
+  stallMaxMs: ['stallMaxMs', json.optional(json.number)],
   maxPauseMs: ['maxPauseMs', json.withDefault(json.nullable(json.number), null)],
   schema: ['schema', json.number],
   stateClass: ['stateClass', json.withDefault(stateClass, 'none')],
@@ -88,3 +95,12 @@ export const runSpecFormat = json.object<RunSpec>({
   params: ['params', json.withDefault(json.boolean, false)],
   responsibility: ['responsibility', json.withDefault(responsibility, 0)]
 })
+
+/** An older file does not record whether `drainMax` was set; any value but the default was. */
+function withStallLimit(spec: Stored): RunSpec {
+  const stallMaxMs = spec.drainMaxMs === defaultDrainMaxMs ? defaultStallMaxMs : spec.drainMaxMs
+  return { stallMaxMs, ...spec }
+}
+
+/** The file `versions/<release>.run`. */
+export const runSpecFormat = json.converted(stored, withStallLimit, (spec) => spec)

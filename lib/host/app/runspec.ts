@@ -4,7 +4,6 @@ import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { isReservedEnv } from '../../records/ota-json/argv.ts'
 import { decodeOtaJson } from '../../records/ota-json/decode.ts'
-import { defaultDrainMaxMs, defaultStallMaxMs } from '../../records/ota-json/serve.ts'
 import type {
   Argv,
   OtaJson,
@@ -14,6 +13,8 @@ import type {
 } from '../../records/ota-json/types.ts'
 import type { Insistence } from '../../cutover/state.ts'
 import { stopSignals, type SpawnOrder } from '../launcher/config.ts'
+import * as json from '../../records/json-format.ts'
+import { runSpecFormat } from './runspec-format.ts'
 
 export type { Insistence } from '../../cutover/state.ts'
 
@@ -133,24 +134,6 @@ export interface RunSpec {
   /** How much depends on it, 0 to 100; `app`: by its own word; else by that of a program. */
   readonly responsibility: number | 'app' | Argv
 }
-
-/** What a run spec says that an earlier version of this program wrote. */
-const unsaid = {
-  level: 0,
-  hold: false,
-  passes: false,
-  watchdogMs: 0,
-  split: false,
-  maxPauseMs: null,
-  stateClass: 'none',
-  limits: noLimits,
-  shadow: { policy: 'prefer', windowMs: 60_000 },
-  shadowProbe: null,
-  phoneHome: 'prefer',
-  expect: [],
-  params: false,
-  responsibility: 0
-} as const satisfies Partial<RunSpec>
 
 /** The machine a release is judged on. */
 export interface Facts {
@@ -320,7 +303,7 @@ export async function readOtaJson(disk: Disk, tree: string): Promise<OtaJson> {
 
 /** Writes a run spec; false: it is there as it is. */
 export async function writeRunSpec(disk: Disk, path: string, spec: RunSpec): Promise<boolean> {
-  const text = JSON.stringify(spec) + '\n'
+  const text = json.stringify(runSpecFormat, spec) + '\n'
   const held = await disk.read(path)
   if (held !== null && toText(held) === text) return false
   await disk.writeDurable(path, fromText(text))
@@ -331,16 +314,9 @@ export async function writeRunSpec(disk: Disk, path: string, spec: RunSpec): Pro
 export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
   const bytes = await disk.read(path)
   if (bytes === null) throw new OtaError('BAD_TREE', `there is no run spec "${path}"`)
-  const value: unknown = JSON.parse(toText(bytes))
-  if (typeof value !== 'object' || value === null || !('v' in value) || value.v !== 1) {
-    throw new OtaError('JOURNAL_NEWER', `"${path}" has another format than this version writes`)
-  }
-  // Written by `writeRunSpec` into a folder that only this node may write.
-  const spec = value as RunSpec
-  // An older file does not record whether `drainMax` was set; any value but the default was.
-  const stallMaxMs = spec.drainMaxMs === defaultDrainMaxMs ? defaultStallMaxMs : spec.drainMaxMs
-  const defaults: Partial<RunSpec> = { ...unsaid, stallMaxMs }
-  return { ...defaults, ...spec }
+  const text = toText(bytes)
+  json.rejectNewer(text, `"${path}"`)
+  return json.parse(runSpecFormat, text, `"${path}"`)
 }
 
 function judge(ota: OtaJson, facts: Facts): void {

@@ -3,10 +3,11 @@ import { join } from 'node:path'
 import type { Log } from '../../../base/ports.ts'
 import { SerialQueue } from '../../../base/queue.ts'
 import type { SpawnOrder } from '../config.ts'
-import { endingOf, fieldsOf, orderOf, type Request } from '../asked/orders.ts'
+import type { Request } from '../asked/orders.ts'
 import { readPointer } from '../own/papers.ts'
 import { isSystemError } from '../../failure.ts'
 import type { Ending } from '../slot.ts'
+import { decodeAppFile, encodeAppFile } from './app-file.ts'
 
 /** A daemon that took no control by then is not waited for any more. */
 const patienceMs = 60_000
@@ -90,7 +91,7 @@ export class StandIn {
   note(order: SpawnOrder, ending: Ending): void {
     // Who waited for its turn once is started to serve.
     const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
-    const text = JSON.stringify({ run, listens: [...this.#listens.values()], ending })
+    const text = encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
     if (text === this.#written) return
     this.#written = text
     this.#write(async () => await replace(this.#path, text))
@@ -115,13 +116,7 @@ export class StandIn {
     const text = await readFile(this.#path, 'utf8').catch(() => null)
     if (text === null) return null
     try {
-      const { run, listens, ending } = fieldsOf(JSON.parse(text), 'app')
-      const asked = Array.isArray(listens) ? listens : []
-      return {
-        order: orderOf(run),
-        listens: asked.map((one: unknown) => fieldsOf(one, 'address')),
-        ending: endingOf(fieldsOf(ending, 'ending'))
-      }
+      return decodeAppFile(text)
     } catch (error) {
       // Cut off by a power cut, or written by another version: as good as none.
       if (error instanceof Error) return null
