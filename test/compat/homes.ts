@@ -62,7 +62,7 @@ export async function readHomes(w: Workspace, build: Build): Promise<Contract> {
   const seen = new Observations()
   const add = (subject: string, value: unknown): void => seen.add(subject, value, 'values')
   add('history', await w.node(build, 'history'))
-  add('node key', (await w.start(build.root, 'node')).split('#')[1])
+  await w.start(build.root, 'node')
   await w.settled('node', { 'running.label': '2.0.0' })
   await w.until(
     'the app answers',

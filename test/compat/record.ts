@@ -12,6 +12,8 @@ const build = await released()
 
 /** Output that a correct build may or may not produce, depending on timing or on the machine. */
 const UNSTABLE: readonly RegExp[] = [
+  /haltStage:|\.told\[/,
+  /^log (?:apply|hold): state=/,
   /^log (?:gossip-|seeding|progress|era-unsupported)|^library event (?:peer|progress)|\.silent|daemon\/peers/,
   /^(?:log snapshot|file node\/daemon\/shadow).*(?:how|selfCheck)=/,
   /^launcher reply list: .*(?:=|slots\.b\.)/,

@@ -17,7 +17,8 @@ export async function exportsOf({ root, library }: Build): Promise<Contract> {
     const module = (await import(join(root, 'dist', 'lib', `${entry}.js`))) as object
     for (const [name, value] of Object.entries(module) as [string, unknown][]) {
       const members = methodsOf(typeof value === 'function' ? value.prototype : value)
-      if (name === 'ota') members.push(...methodsOf((value as (...args: object[]) => object)({}, {})))
+      if (name === 'ota')
+        members.push(...methodsOf((value as (...args: object[]) => object)({}, {})))
       seen.addNames(`${entry} ${name}`, [`:${typeof value}`, ...members])
     }
     const source = readFileSync(join(root, 'lib', `${entry}.ts`), 'utf8')
