@@ -1,6 +1,7 @@
 import { join } from 'node:path'
 import { fromText, toText } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
+import { isAtLeast } from '../../base/parse.ts'
 import type { Disk } from '../../base/ports.ts'
 import { isReservedEnv } from '../../records/ota-json/argv.ts'
 import { decodeOtaJson } from '../../records/ota-json/decode.ts'
@@ -323,7 +324,7 @@ function judge(ota: OtaJson, facts: Facts): void {
   const { os, arch, node, daemon } = ota.requires
   if (os.length > 0 && !os.includes(facts.platform)) refuse(os.join(' or '), facts.platform)
   if (arch.length > 0 && !arch.includes(facts.arch)) refuse(arch.join(' or '), facts.arch)
-  if (node !== '' && !isAtLeast(facts.node, node.slice(2))) refuse(`node ${node}`, facts.node)
+  if (node !== '' && !isAtLeast(facts.node, node)) refuse(`node ${node}`, facts.node)
   if (daemon !== '' && !isAtLeast(facts.daemon, daemon)) {
     refuse(`daemon ${daemon}`, facts.daemon)
   }
@@ -331,13 +332,4 @@ function judge(ota: OtaJson, facts: Facts): void {
 
 function refuse(need: string, have: string): never {
   throw new OtaError('NOT_ELIGIBLE', `the release needs ${need}, this node has ${have}`)
-}
-
-function isAtLeast(have: string, least: string): boolean {
-  const [a, b] = [have, least].map((text) => text.split('.').map(Number))
-  for (const [index, need] of (b ?? []).entries()) {
-    const got = a?.[index] ?? 0
-    if (got !== need) return got > need
-  }
-  return true
 }
