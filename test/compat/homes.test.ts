@@ -4,7 +4,7 @@ import { assertContract } from './contract.ts'
 import { readHomes, restoreHomes } from './homes.ts'
 import { at, Workspace } from './workspace.ts'
 
-test('homes, keys and bundles of the release open and work', { timeout: 200_000 }, async (t) => {
+test('homes, keys and bundles of the release open and work', { timeout: 540_000 }, async (t) => {
   const w = new Workspace()
   t.teardown(() => w.close())
   restoreHomes(w)

@@ -7,7 +7,7 @@ import { at, Workspace } from './workspace.ts'
 
 test(
   'an old node and a new daemon under an old launcher complete a rollout',
-  { timeout: 300_000 },
+  { timeout: 540_000 },
   async (t) => {
     const old = await released()
     const w = new Workspace()

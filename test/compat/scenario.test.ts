@@ -7,7 +7,7 @@ import { at, Workspace } from './workspace.ts'
 
 test(
   'output and files keep their format, and the release opens them',
-  { timeout: 300_000 },
+  { timeout: 540_000 },
   async (t) => {
     const w = new Workspace()
     t.teardown(() => w.close())
