@@ -56,6 +56,13 @@ test('a version that stops who watches it fails, and keeps no node waiting', slo
   t.is(why, 'the jail ended before its time')
 })
 
+test('a command probe gets the port in the shadow, as it does live', slow, async (t) => {
+  const command = ['sh', '-c', 'test "$1" -eq "$PORT"', 'probe', '${PORT}']
+  const ota = { handover: { proxy: 'bytes' }, health: { probe: { command } } }
+  const { said, why } = await fare(await t.tmp(), serve, ota)
+  t.is(said, 'shadowed pass', why)
+})
+
 test('a version finds its parameters in its shadow', slow, async (t) => {
   const code = `const { readFileSync } = require('fs')
     const [, , path] = process.argv

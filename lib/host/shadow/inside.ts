@@ -239,10 +239,13 @@ export class Inside {
   }
 
   async #hook(run: readonly string[], { cwd, env }: Probed): Promise<HookEnd> {
-    const words = run.map(filler(Object.keys(this.#ports), this.#ports))
-    const ran = await runBounded(this.#dressed(words), { cwd, env, timeMs: shadowProbeMs })
+    const ran = await runBounded(this.#probeArgv(run), { cwd, env, timeMs: shadowProbeMs })
     this.#probe = commandFailure(ran)
     return ran.end
+  }
+
+  #probeArgv(run: readonly string[]): readonly string[] {
+    return this.#dressed(run.map(filler(Object.keys(this.#ports), this.#ports)))
   }
 
   async #isWell(at: Probed): Promise<boolean> {
@@ -252,7 +255,7 @@ export class Inside {
     const failures = await Promise.all(
       probes.map(async (probe) => {
         const dressed =
-          probe.tag === 'command' ? { ...probe, run: this.#dressed(probe.run) } : probe
+          probe.tag === 'command' ? { ...probe, run: this.#probeArgv(probe.run) } : probe
         return await probeFailure(this.#clock, dressed, at, timeoutMs)
       })
     )
@@ -271,7 +274,9 @@ export class Inside {
       const held = this.#bound.get(name) ?? address
       return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : held]
     })
-    return { cwd, env, addresses: Object.fromEntries(addresses), startedMs }
+    const firstPort = this.#ports[listen[0]?.name ?? '']
+    const probeEnv = firstPort === undefined ? env : { ...env, PORT: String(firstPort) }
+    return { cwd, env: probeEnv, addresses: Object.fromEntries(addresses), startedMs }
   }
 
   /** The app has no right that this process has, and cannot look into it. */
