@@ -13,14 +13,6 @@ export interface ClusterNode {
   status: NodeStatus | null
 }
 
-/** The default plan for a small fleet, with shorter timers. */
-const plan = {
-  policy: 1,
-  plan: 'small',
-  prefetch: '1s',
-  undoSpread: '1s',
-  gate: { checkpoints: ['2s', '6s', '30s', '2m', '10m'], settle: '1s' }
-}
 const stepTimeoutMs = 600_000
 
 /** A publisher and three nodes, all run with the installed commands. */
@@ -49,7 +41,13 @@ export class Cluster {
       await shell.start(`n${slot}`, 'ota-node', 'run', '--home', home, ...this.#network)
       this.nodes.push({ home, port, status: null })
     }
-    await writeFile(join(shell.folder, 'plan.json'), JSON.stringify(plan))
+  }
+
+  /** The default plan with shorter timers; a node must be healthy for `bake` before the next goes. */
+  async writePlan(bake: string): Promise<void> {
+    const gate = { checkpoints: ['2s', bake, '3m', '5m', '10m'], settle: '1s' }
+    const plan = { policy: 1, plan: 'small', prefetch: '1s', undoSpread: '1s', gate }
+    await writeFile(join(this.shell.folder, 'plan.json'), JSON.stringify(plan))
   }
 
   /** Publishes a folder; returns the release id. */

@@ -1,4 +1,5 @@
 import assert from 'node:assert/strict'
+import { rmSync, writeFileSync } from 'node:fs'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Cluster } from './cluster.ts'
@@ -60,15 +61,21 @@ export class Scenario {
   /** Publishes a release that turns unhealthy once it has acknowledged writes. */
   async #failOnCanary(version: string): Promise<string> {
     const release = await this.#release(version, 'faulty')
-    const exposed = (): number =>
-      this.#loads.filter((load) => load.versionsSeen.has(`${version}+faulty`)).length
-    await this.#until('the canary', () => exposed() > 0)
+    const label = `${version}+faulty`
+    const { nodes } = this.#options.cluster
+    await this.#until('the canary', () => this.#loads.some((load) => load.version === label))
     this.#withdrawn.add(release)
-    await writeFile(this.#faultFile, '')
-    await this.#until('the halt', () =>
-      this.#options.cluster.nodes.every(({ status }) => status?.rollout?.phase === 'halted')
-    )
-    assert.ok(exposed() < this.#loads.length, 'the faulty release reached every node')
+    await this.#until('the halt', () => {
+      // The canary retries once, and that attempt must also serve before it fails.
+      const isServing = nodes.some(
+        ({ status }, index) => status?.state === 'trial' && this.#loads[index]?.version === label
+      )
+      if (isServing) writeFileSync(this.#faultFile, '')
+      else rmSync(this.#faultFile, { force: true })
+      return nodes.every(({ status }) => status?.rollout?.phase === 'halted')
+    })
+    const exposed = this.#loads.filter((load) => load.versionsSeen.has(label))
+    assert.ok(exposed.length < nodes.length, 'the faulty release reached every node')
     return release
   }
 
@@ -90,6 +97,7 @@ export class Scenario {
       shadow: { window: 1 }
     }
     await writeFile(join(this.#tree(version), 'ota.json'), JSON.stringify(manifest))
+    await cluster.writePlan(isFaulty ? '2m' : '6s')
     const release = await cluster.release(this.#tree(version), label, ...flags)
     log(`published ${label}`)
     return release
