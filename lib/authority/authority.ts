@@ -17,93 +17,94 @@ import { Round, type Arrival } from './round.ts'
 import { offeredBytes, offeredIds, Wants } from './wants.ts'
 
 export interface AuthorityOptions {
-  /** Folder of this node's statements; nobody else writes there. */
+  /** Folder that stores this node's statements. It must have no other writer. */
   readonly folder: string
-  /** `network[@version:trustId]`, or what it says. */
+  /** The join string (`network[@version:trustId]`), as text or parsed. */
   readonly join: string | Join
-  /** The clock of alarms: unix ms. It decides nothing that is believed. */
+  /** Current unix time in ms. Used only for alarms; it never affects the trust state. */
   readonly nowMs: () => number
 }
 
 /**
- * The one intake for statements, wherever they come from. One at a time is judged, written durably
- * and only then heard of; what the files say at start is all that is believed.
+ * The single entry point for signed statements from any source. Statements are validated in order
+ * and written durably before listeners are notified. On startup the trust state is rebuilt from the
+ * files alone.
  */
 export class Authority {
   readonly #files: Files
   readonly #log: Log
   readonly #nowMs: () => number
   readonly #wants = new Wants()
-  #parked = new Parked()
-  readonly #listeners = new Set<(believed: Believed) => void>()
-  readonly #past: Past
-  readonly #said = new Set<string>()
-  #believed: Believed
-  readonly #queue: Waiting[] = []
+  #deferred = new Parked()
+  readonly #listeners = new Set<(trustState: Believed) => void>()
+  readonly #history: Past
+  readonly #logged = new Set<string>()
+  #trustState: Believed
+  readonly #queue: QueuedStatement[] = []
   #isBusy = false
   #inUse: () => readonly Bytes[] = () => []
 
-  private constructor(files: Files, log: Log, state: State) {
+  private constructor(files: Files, log: Log, state: InitialState) {
     this.#files = files
     this.#log = log
     this.#nowMs = state.nowMs
-    this.#believed = state.believed
-    this.#past = state.past
+    this.#trustState = state.believed
+    this.#history = state.past
   }
 
   /**
-   * Reads back what this node believes. Throws `USAGE` for a bad join string, `BOOTSTRAP_MISMATCH`
-   * for a folder of another network or a damaged first trust (S25), `BELOW_CHECKPOINT` for one that
-   * stands beside the join string's checkpoint (S93), and what the disk throws.
+   * Loads the trust state from disk. Throws `USAGE` for a bad join string, `BOOTSTRAP_MISMATCH` for
+   * another network's folder or a damaged first trust (S25), and `BELOW_CHECKPOINT` if the stored
+   * chain conflicts with the join string's checkpoint (S93). Disk errors propagate.
    */
   static async open(disk: Disk, log: Log, options: AuthorityOptions): Promise<Authority> {
-    const { join: told } = options
-    const { network, checkpoint } = typeof told === 'string' ? parseJoin(told) : told
+    const { join: joinOption } = options
+    const { network, checkpoint } = typeof joinOption === 'string' ? parseJoin(joinOption) : joinOption
     const files = new Files(disk, log, { folder: options.folder, network })
     const { join, heights } = await files.readSeen()
     const adopted = join?.checkpoint ?? null
-    const filed = await files.read()
-    const stored = [...filed.values()].map(({ statement, place }) => ({
+    const storedFiles = await files.read()
+    const stored = [...storedFiles.values()].map(({ statement, place }) => ({
       statement,
       settled: place === 'trusted'
     }))
-    const believed = readBack({ network, checkpoint, adopted }, stored, files)
-    checkBeside(believed, { network, checkpoint })
+    const trustState = restoreState({ network, checkpoint, adopted }, stored, files)
+    assertSameBranch(trustState, { network, checkpoint })
     const digests = await files.readDigests()
     const past = new Past(files, heights, digests)
-    const state = { believed, past, nowMs: options.nowMs }
+    const state = { believed: trustState, past, nowMs: options.nowMs }
     const authority = new Authority(files, log, state)
-    await authority.#tidy(filed)
+    await authority.#reconcileFiles(storedFiles)
     return authority
   }
 
-  /** What this node believes now; a value, replaced at each change. */
+  /** The current trust state: an immutable value, replaced on each change. */
   get believed(): Believed {
-    return this.#believed
+    return this.#trustState
   }
 
   /**
-   * Whether this node believed just this once, among its last 64 beliefs and across restarts: a
-   * beacon that names it is behind, not ahead (S40).
+   * Whether `digest` matches one of this node's last 64 trust states, across restarts. A beacon
+   * that reports such a digest is not ahead of this node (S40).
    */
   hadDigest(digest: Bytes): boolean {
-    return this.#past.hadDigest(digest)
+    return this.#history.hadDigest(digest)
   }
 
-  /** The highest (epoch, seq) that was ever admitted here in a channel; it never falls. */
+  /** The highest (epoch, seq) ever admitted in a channel. Never decreases. */
   height(channel: string): Height | null {
-    return this.#past.height(channel)
+    return this.#history.height(channel)
   }
 
-  /** Names releases in use here (running, previous, candidate): those are never forgotten. */
+  /** Exempts the releases in use (running, previous, candidate) from eviction. */
   protect(inUse: () => readonly Bytes[]): void {
     this.#inUse = inUse
   }
 
   /**
-   * Judges the bytes of one statement; `from` names the carrier in the log. Bad bytes are a
-   * verdict. What arrives while files are written is judged after it in one go, each in the light
-   * of those before. Rejects only with what the disk throws, and then nothing has changed.
+   * Validates and stores one encoded statement; `from` identifies the sender in the log. Malformed
+   * input resolves to a refusal. Statements that arrive during a write form the next batch. Rejects
+   * only on a disk error, leaving the state unchanged.
    */
   intake(bytes: Bytes, from: string): Promise<Verdict> {
     return new Promise((resolve, reject) => {
@@ -112,37 +113,37 @@ export class Authority {
     })
   }
 
-  /** Calls `listener` after each change, with files already safe; the result ends that. */
-  onChange(listener: (believed: Believed) => void): () => void {
+  /** Calls `listener` after each change is durable. Returns an unsubscribe function. */
+  onChange(listener: (trustState: Believed) => void): () => void {
     this.#listeners.add(listener)
     return () => {
       this.#listeners.delete(listener)
     }
   }
 
-  /** What this node can give, for AUTH_IDS of a peer that stands on trust `peerTrust` (0: none). */
+  /** The AUTH_IDS list for a peer at trust version `peerTrust` (0 if it has no trust). */
   list(peerTrust = 0): readonly AuthId[] {
-    return offeredIds(this.#believed, peerTrust)
+    return offeredIds(this.#trustState, peerTrust)
   }
 
-  /** A statement that may be given, with its signatures; null for all others. */
+  /** An encoded statement with its signatures, or null if it is not offered to peers. */
   read(id: Bytes): Bytes | null {
-    return offeredBytes(this.#believed, id)
+    return offeredBytes(this.#trustState, id)
   }
 
-  /** What to ask a peer for, of what it lists; most urgent first. */
+  /** Selects the ids to request from a peer's list, most urgent first. */
   wants(ids: readonly AuthId[]): readonly Bytes[] {
-    return this.#wants.list(this.#believed, ids)
+    return this.#wants.list(this.#trustState, ids)
   }
 
   async #drain(): Promise<void> {
     this.#isBusy = true
-    // What is handed in at one moment is one round.
+    // Yield once so that statements submitted in the same tick share a batch.
     await Promise.resolve()
     while (this.#queue.length > 0) {
-      const arrivals = this.#queue.splice(0, roundMax)
+      const arrivals = this.#queue.splice(0, maxBatchSize)
       try {
-        const verdicts = await this.#takeAll(arrivals)
+        const verdicts = await this.#processBatch(arrivals)
         for (const [index, verdict] of verdicts.entries()) arrivals[index]?.resolve(verdict)
       } catch (error) {
         for (const { reject } of arrivals) reject(error)
@@ -151,128 +152,128 @@ export class Authority {
     this.#isBusy = false
   }
 
-  async #takeAll(arrivals: readonly Arrival[]): Promise<readonly Verdict[]> {
-    const parked = this.#parked.fork()
-    const round = new Round({
-      start: this.#believed,
+  async #processBatch(arrivals: readonly Arrival[]): Promise<readonly Verdict[]> {
+    const parked = this.#deferred.fork()
+    const batch = new Round({
+      start: this.#trustState,
       inUse: this.#inUse(),
       parked,
       wants: this.#wants,
       nowMs: this.#nowMs()
     })
     try {
-      const rulings = arrivals.map((arrival) => round.take(arrival))
-      const after = round.believed()
-      await this.#believe(after, round)
-      this.#parked = parked
-      for (const { ruling, from } of round.said) this.#say(ruling, from)
-      return rulings.map((ruling) => verdictOf(ruling, this.#believed))
+      const results = arrivals.map((arrival) => batch.take(arrival))
+      const after = batch.believed()
+      await this.#commit(after, batch)
+      this.#deferred = parked
+      for (const { ruling: result, from } of batch.said) this.#logResult(result, from)
+      return results.map((result) => verdictOf(result, this.#trustState))
     } catch (error) {
       this.#wants.clear()
       throw error
     }
   }
 
-  /** Files first, then the belief, then whoever listens; a long walk goes on, cycle by cycle. */
-  async #believe(after: Believed, round: Round): Promise<void> {
-    const before = this.#believed
-    const changes = changesOf(before, after)
+  /** Writes the files, replaces the state, then notifies listeners. */
+  async #commit(after: Believed, batch: Round): Promise<void> {
+    const before = this.#trustState
+    const changes = diffStates(before, after)
     if (changes === null) return
-    await this.#keep(after, changes)
-    this.#believed = after
-    this.#announce(before, round)
+    await this.#persist(after, changes)
+    this.#trustState = after
+    this.#logChanges(before, batch)
     for (const listener of this.#listeners) listener(after)
-    // design 1, S20: 256 steps a cycle, each cycle durable before the next
+    // A long chain advances 256 steps per cycle, each durable before the next (S20).
     const next = after.trust === before.trust ? null : walkOn(after)
-    if (next !== null) await this.#believe(next, round)
+    if (next !== null) await this.#commit(next, batch)
   }
 
-  async #keep(after: Believed, { changed, gone }: Changes): Promise<void> {
-    const before = this.#believed
+  async #persist(after: Believed, { changed, gone }: Changes): Promise<void> {
+    const before = this.#trustState
     await this.#write(changed, before.held)
-    for (const held of gone) await this.#files.remove(placeOf(held), held.any.known.id)
-    // Neither leans on the other, and each second of a disk is a second for the whole fleet.
-    const isMoved = !sameAdopted(before, after)
-    await Promise.all([this.#past.noteHeights(after, isMoved), this.#past.noteDigest(after)])
+    for (const entry of gone) await this.#files.remove(placeOf(entry), entry.any.known.id)
+    // These writes are independent, and disk latency delays propagation, so run them in parallel.
+    const adoptedChanged = !sameAdopted(before, after)
+    await Promise.all([this.#history.noteHeights(after, adoptedChanged), this.#history.noteDigest(after)])
   }
 
   async #write(changed: readonly Held[], before: Believed['held']): Promise<void> {
-    for (const held of changed.toSorted((a, b) => writeOrder(a.any, b.any))) {
-      const { id } = held.any.known
-      await this.#files.write(placeOf(held), held)
-      const was = before.get(toHex(id))
-      if (was !== undefined && placeOf(was) !== placeOf(held)) {
-        await this.#files.remove(placeOf(was), id)
+    for (const entry of changed.toSorted((a, b) => writeOrder(a.any, b.any))) {
+      const { id } = entry.any.known
+      await this.#files.write(placeOf(entry), entry)
+      const previous = before.get(toHex(id))
+      if (previous !== undefined && placeOf(previous) !== placeOf(entry)) {
+        await this.#files.remove(placeOf(previous), id)
       }
     }
   }
 
-  /** Brings the files in line with what came of them. */
-  async #tidy(filed: ReadonlyMap<string, Filed>): Promise<void> {
-    for (const [hex, held] of this.#believed.held) {
-      const lay = filed.get(hex)?.place ?? 'pending'
-      if (lay === placeOf(held)) continue
-      await this.#files.write(placeOf(held), held)
+  /** Moves or removes files to match the restored state. */
+  async #reconcileFiles(storedFiles: ReadonlyMap<string, Filed>): Promise<void> {
+    for (const [hex, entry] of this.#trustState.held) {
+      const location = storedFiles.get(hex)?.place ?? 'pending'
+      if (location === placeOf(entry)) continue
+      await this.#files.write(placeOf(entry), entry)
     }
-    for (const [hex, { statement, place }] of filed) {
-      const held = this.#believed.held.get(hex)
-      if (held !== undefined && placeOf(held) === place) continue
+    for (const [hex, { statement, place }] of storedFiles) {
+      const entry = this.#trustState.held.get(hex)
+      if (entry !== undefined && placeOf(entry) === place) continue
       await this.#files.remove(place, statementId(statement.canonical))
     }
-    await this.#past.noteHeights(this.#believed, false)
-    await this.#past.noteDigest(this.#believed)
+    await this.#history.noteHeights(this.#trustState, false)
+    await this.#history.noteDigest(this.#trustState)
   }
 
-  /** One event for each statement that comes into force, whatever made it whole (S36). */
-  #announce(before: Believed, round: Round): void {
-    for (const [hex, { any, standing }] of this.#believed.held) {
-      const was = before.held.get(hex)?.standing.tag
-      if (standing.tag === was) continue
-      const facts: Facts = { id: hex, type: any.tag, from: round.carrierOf(hex) ?? firstOf(round) }
+  /** Logs one event for each statement that was admitted or lapsed, whatever caused it (S36). */
+  #logChanges(before: Believed, batch: Round): void {
+    for (const [hex, { any: parsed, standing }] of this.#trustState.held) {
+      const previous = before.held.get(hex)?.standing.tag
+      if (standing.tag === previous) continue
+      const facts: Facts = { id: hex, type: parsed.tag, from: batch.carrierOf(hex) ?? firstSender(batch) }
       if (standing.tag === 'admitted') this.#log('authority.admitted', facts)
-      else if (was === 'admitted') this.#log('authority.lapsed', { ...facts, code: standing.code })
+      else if (previous === 'admitted') this.#log('authority.lapsed', { ...facts, code: standing.code })
     }
-    if (this.#believed.fork.length > 0 && before.fork.length === 0) {
-      this.#log('authority.alarm', { code: 'TRUST_FORK', from: firstOf(round) })
+    if (this.#trustState.fork.length > 0 && before.fork.length === 0) {
+      this.#log('authority.alarm', { code: 'TRUST_FORK', from: firstSender(batch) })
     }
   }
 
-  #say(ruling: Ruling, from: string): void {
-    if (ruling.tag === 'admitted' && ruling.alarm !== null) {
-      this.#log('authority.alarm', { id: toHex(ruling.id), code: ruling.alarm, from })
+  #logResult(result: Ruling, from: string): void {
+    if (result.tag === 'admitted' && result.alarm !== null) {
+      this.#log('authority.alarm', { id: toHex(result.id), code: result.alarm, from })
     }
-    if (ruling.tag === 'improved' || ruling.tag === 'known' || ruling.tag === 'admitted') return
-    if (ruling.tag === 'pending' && !ruling.isNew) return
-    const id = ruling.id === null ? null : toHex(ruling.id)
-    if (this.#isSaid(`${id ?? from} ${ruling.code}`)) return
-    this.#log(`authority.${ruling.tag}`, { id, code: ruling.code, why: ruling.message, from })
+    if (result.tag === 'improved' || result.tag === 'known' || result.tag === 'admitted') return
+    if (result.tag === 'pending' && !result.isNew) return
+    const id = result.id === null ? null : toHex(result.id)
+    if (this.#wasLogged(`${id ?? from} ${result.code}`)) return
+    this.#log(`authority.${result.tag}`, { id, code: result.code, why: result.message, from })
   }
 
-  /** A refusal is written down once, however often it comes (S99). */
-  #isSaid(what: string): boolean {
-    if (this.#said.has(what)) return true
-    if (this.#said.size >= saidMax) this.#said.clear()
-    this.#said.add(what)
+  /** Records `key` and reports whether it is a repeat, so a refusal is logged once (S99). */
+  #wasLogged(key: string): boolean {
+    if (this.#logged.has(key)) return true
+    if (this.#logged.size >= maxLoggedRefusals) this.#logged.clear()
+    this.#logged.add(key)
     return false
   }
 }
 
-/** Statements of one round: so many files are written before the first of them is heard of. */
-const roundMax = 64
+/** Maximum batch size. Listeners are notified only once the whole batch is written. */
+const maxBatchSize = 64
 
-/** Refusals remembered as said; then all are forgotten, which only costs saying them again. */
-const saidMax = 1_024
+/** The set of logged refusals is cleared at this size, at the cost of some repeated lines. */
+const maxLoggedRefusals = 1_024
 
-function readBack(given: Told, stored: readonly Stored[], files: Files): Believed {
+function restoreState(roots: Told, stored: readonly Stored[], files: Files): Believed {
   try {
-    return restore(given, stored).believed
+    return restore(roots, stored).believed
   } catch (error) {
     if (!isOtaError(error, 'BOOTSTRAP_MISMATCH')) throw error
-    throw files.mismatch(`trusted/${toName(given.network)}`, 'is damaged', error)
+    throw files.mismatch(`trusted/${toName(roots.network)}`, 'is damaged', error)
   }
 }
 
-interface State {
+interface InitialState {
   readonly believed: Believed
   readonly past: Past
   readonly nowMs: () => number
@@ -283,25 +284,25 @@ interface Changes {
   readonly gone: readonly Held[]
 }
 
-/** What differs on disk; null if a round ended where it began. */
-function changesOf(before: Believed, after: Believed): Changes | null {
+/** The file changes between two states, or null if there is nothing to persist. */
+function diffStates(before: Believed, after: Believed): Changes | null {
   if (after === before) return null
-  const changed = [...after.held].filter(([hex, held]) => {
-    const was = before.held.get(hex)
-    return was?.any !== held.any || was.settled !== held.settled
+  const changed = [...after.held].filter(([hex, entry]) => {
+    const previous = before.held.get(hex)
+    return previous?.any !== entry.any || previous.settled !== entry.settled
   })
   const gone = [...before.held].filter(([hex]) => !after.held.has(hex))
   if (changed.length + gone.length === 0 && sameAdopted(before, after)) return null
-  return { changed: changed.map(([, held]) => held), gone: gone.map(([, held]) => held) }
+  return { changed: changed.map(([, entry]) => entry), gone: gone.map(([, entry]) => entry) }
 }
 
-interface Waiting extends Arrival {
+interface QueuedStatement extends Arrival {
   readonly resolve: (verdict: Verdict) => void
   readonly reject: (reason: unknown) => void
 }
 
-/** Who brought what set it off, for statements that had waited here. */
-function firstOf({ said }: Round): string {
+/** The batch's first sender, to which previously pending statements are attributed. */
+function firstSender({ said }: Round): string {
   return said[0]?.from ?? ''
 }
 
@@ -309,16 +310,16 @@ function sameAdopted({ adopted: a }: Believed, { adopted: b }: Believed): boolea
   return a === b || (a !== null && b !== null && equal(a.id, b.id))
 }
 
-/** What was believed under one join string is not carried over to another's branch (S93). */
-function checkBeside({ trusts, adopted }: Believed, { checkpoint }: Join): void {
+/** Throws if the stored chain is on a different branch than the join string's checkpoint (S93). */
+function assertSameBranch({ trusts, adopted }: Believed, { checkpoint }: Join): void {
   if (checkpoint === null || adopted === null || adopted.version < checkpoint.version) return
-  const there = trusts.filter(({ body }) => body.version === checkpoint.version)
-  const isBeside =
-    there.length > 0
-      ? !there.some(({ id }) => equal(id, checkpoint.id))
+  const atVersion = trusts.filter(({ body }) => body.version === checkpoint.version)
+  const conflicts =
+    atVersion.length > 0
+      ? !atVersion.some(({ id }) => equal(id, checkpoint.id))
       : adopted.version === checkpoint.version && !equal(adopted.id, checkpoint.id)
-  if (!isBeside) return
-  throw new OtaError('BELOW_CHECKPOINT', `the stored trust ${checkpoint.version} is another one`, {
+  if (!conflicts) return
+  throw new OtaError('BELOW_CHECKPOINT', `stored trust ${checkpoint.version} has a different id`, {
     hint: 'the join string names another branch of this network; start with an empty home'
   })
 }

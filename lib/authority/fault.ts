@@ -1,8 +1,8 @@
 import type { Code } from '../base/codes.ts'
 import type { Verdict } from '../trust/intake/admit.ts'
 
-/** What no honest carrier could have offered, whatever trust it stands on. */
-const faults: ReadonlySet<Code> = new Set<Code>([
+/** Errors that an honest peer cannot cause, whichever trust version it has. */
+const peerFaultCodes: ReadonlySet<Code> = new Set<Code>([
   'NOT_CANONICAL',
   'WRONG_NETWORK',
   'BOOTSTRAP_MISMATCH',
@@ -12,12 +12,12 @@ const faults: ReadonlySet<Code> = new Set<Code>([
 ])
 
 /**
- * Whether the carrier itself is to blame, so that it counts as a reject. A statement that is merely
- * early, late, or short of its quorum here may be in force where it came from.
+ * Whether the sender is to blame for a failed statement. One that is merely early, late or short of
+ * its quorum on this node may be valid on the sender's.
  */
 export function isPeerFault(verdict: Verdict): boolean {
   if (verdict.tag === 'pending') return verdict.code === 'BAD_SIGNATURE'
   if (verdict.tag !== 'refused') return false
   const isOversized = verdict.code === 'OVER_LIMIT' && verdict.id === null
-  return isOversized || faults.has(verdict.code)
+  return isOversized || peerFaultCodes.has(verdict.code)
 }

@@ -9,7 +9,7 @@ import { readStatement } from '../trust/intake/read.ts'
 import { formatJoin, parseJoin, type Join } from '../trust/join.ts'
 import { fromName, toName } from '../trust/names.ts'
 
-/** A statement as it lay on disk, and under which of the two folders. */
+/** A statement read from disk, and the subfolder it was in. */
 export interface Filed {
   readonly statement: Statement
   readonly place: Place
@@ -17,21 +17,21 @@ export interface Filed {
 
 export type Place = 'trusted' | 'pending'
 
-/** The highest (epoch, seq) a channel has shown this node. */
+/** The highest (epoch, seq) this node has seen in a channel. */
 export interface Height {
   readonly epoch: number
   readonly seq: number
 }
 
-/** What the file `seen` holds: the trust stood on last, and the height of each channel. */
+/** Contents of the `seen` file: the last adopted trust and the height of each channel. */
 export interface Seen {
   readonly join: Join | null
   readonly heights: ReadonlyMap<string, Height>
 }
 
 /**
- * The folder of a node's statements: `trusted/<id>` and `pending/<id>`, one statement with its
- * signatures each, and `seen`, which never falls. Everything is written durably.
+ * Durable storage for a node's statements. `trusted/<id>` and `pending/<id>` each hold one
+ * statement with its signatures; `seen` holds high-water marks.
  */
 export class Files {
   readonly #disk: Disk
@@ -47,22 +47,22 @@ export class Files {
   }
 
   /**
-   * Everything stored, by the hex of its id. What is damaged is set aside and asked of peers again;
-   * a damaged first trust, or another network's, is `BOOTSTRAP_MISMATCH` (S25).
+   * Reads all statements, keyed by hex id. Damaged files are moved aside, to be fetched from peers
+   * again. Throws `BOOTSTRAP_MISMATCH` if the first trust is damaged or another network's (S25).
    */
   async read(): Promise<ReadonlyMap<string, Filed>> {
     const found = new Map<string, Filed>()
     for (const place of ['pending', 'trusted'] as const) {
       await this.#disk.makeFolder(`${this.#folder}/${place}`)
     }
-    // Trusted ones last: after a crash between two writes they hold the more signatures.
+    // Read `trusted` last: if a crash left two copies, that one has more signatures.
     for (const place of ['pending', 'trusted'] as const) {
       for (const name of await this.#disk.list(`${this.#folder}/${place}`)) {
-        const id = idOf(name)
+        const id = parseFileName(name)
         if (id === null) continue
         const statement = await this.#readOne(place, id)
         if (statement === null) continue
-        // The move was cut short between its two steps.
+        // Finish an interrupted move from `pending` to `trusted`.
         if (found.has(toHex(id))) await this.remove('pending', id)
         found.set(toHex(id), { statement, place })
       }
@@ -70,8 +70,8 @@ export class Files {
     return found
   }
 
-  async write(place: Place, held: Held): Promise<void> {
-    const { statement, id } = held.any.known
+  async write(place: Place, entry: Held): Promise<void> {
+    const { statement, id } = entry.any.known
     await this.#disk.writeDurable(this.#path(place, id), encodeStatement(statement))
   }
 
@@ -94,8 +94,8 @@ export class Files {
     return seen
   }
 
-  async writeSeen(believed: Believed, heights: Seen['heights']): Promise<void> {
-    const lines = [formatJoin(believed.network, believed.adopted)]
+  async writeSeen(trustState: Believed, heights: Seen['heights']): Promise<void> {
+    const lines = [formatJoin(trustState.network, trustState.adopted)]
     for (const [channel, { epoch, seq }] of [...heights].toSorted(byChannel)) {
       lines.push(`${channel} ${epoch} ${seq}`)
     }
@@ -103,13 +103,13 @@ export class Files {
     await this.#disk.writeDurable(`${this.#folder}/seen`, bytes)
   }
 
-  /** Digests of what was believed here, in hex, oldest first; none where the file is damaged. */
+  /** Hex digests of past trust states, oldest first. Empty if the file is damaged. */
   async readDigests(): Promise<readonly string[]> {
     const bytes = await this.#disk.read(`${this.#folder}/digests`)
     if (bytes === null) return []
     const lines = toText(bytes).split('\n')
-    const isWhole = lines.pop() === '' && lines.every((line) => /^[0-9a-f]{64}$/.test(line))
-    if (isWhole) return lines
+    const isValid = lines.pop() === '' && lines.every((line) => /^[0-9a-f]{64}$/.test(line))
+    if (isValid) return lines
     this.#log('authority.damaged', { file: `${this.#folder}/digests` })
     return []
   }
@@ -125,7 +125,7 @@ export class Files {
     try {
       const statement = decodeStatement(bytes)
       if (!equal(statementId(statement.canonical), id)) {
-        throw new OtaError('NOT_CANONICAL', 'the file does not hold the statement it is named for')
+        throw new OtaError('NOT_CANONICAL', 'the statement id does not match the file name')
       }
       readStatement(this.#network, statement)
       return statement
@@ -136,12 +136,12 @@ export class Files {
       if (error.code === 'BOOTSTRAP_MISMATCH' || error.code === 'WRONG_NETWORK') {
         throw this.mismatch(file, 'belongs to another network', error)
       }
-      await this.#setAside(place, id, error)
+      await this.#moveToDamaged(place, id, error)
       return null
     }
   }
 
-  async #setAside(place: Place, id: Bytes, { code }: OtaError): Promise<void> {
+  async #moveToDamaged(place: Place, id: Bytes, { code }: OtaError): Promise<void> {
     const from = this.#path(place, id)
     const to = `${this.#folder}/damaged/${toName(id)}`
     await this.#disk.makeFolder(`${this.#folder}/damaged`)
@@ -150,7 +150,7 @@ export class Files {
     this.#log('authority.damaged', { file: from, movedTo: to, code })
   }
 
-  /** The refusal to start, naming the file and the way out (S25). */
+  /** Builds the startup error for an unusable file (S25). */
   mismatch(file: string, reason: string, cause?: unknown): OtaError {
     return new OtaError('BOOTSTRAP_MISMATCH', `${this.#folder}/${file} ${reason}`, {
       hint: `move ${this.#folder} away and import a bundle, or correct the network id`,
@@ -168,22 +168,22 @@ function byChannel([a]: readonly [string, Height], [b]: readonly [string, Height
   return a < b ? -1 : 1
 }
 
-/** Where a statement lies: among the trusted once it had its quorum. */
+/** A statement is stored in `trusted` once it has reached its quorum. */
 export function placeOf({ settled }: Pick<Held, 'settled'>): Place {
   return settled ? 'trusted' : 'pending'
 }
 
-/** Trusts first and ascending: after a crash what is left can still be walked. */
+/** Sorts trusts first, in ascending order, so that a crash leaves a usable chain. */
 export function writeOrder(a: AnyKnown, b: AnyKnown): number {
   return versionOf(a) - versionOf(b)
 }
 
-function versionOf(any: AnyKnown): number {
-  return any.tag === 'trust' ? any.known.body.version : Number.MAX_SAFE_INTEGER
+function versionOf(parsed: AnyKnown): number {
+  return parsed.tag === 'trust' ? parsed.known.body.version : Number.MAX_SAFE_INTEGER
 }
 
-/** The id in a file name; null for a file that is none of ours, as a temporary one. */
-function idOf(name: string): Bytes | null {
+/** Parses a file name as an id. Returns null for other files, such as temporary ones. */
+function parseFileName(name: string): Bytes | null {
   try {
     return fromName(name)
   } catch (error) {
@@ -197,10 +197,10 @@ function parseSeen(text: string): Seen | null {
   const heights = new Map<string, Height>()
   for (const line of rest) {
     if (line === '') continue
-    const [channel, epoch, seq, ...more] = line.split(' ')
+    const [channel, epoch, seq, ...extra] = line.split(' ')
     const height = { epoch: Number(epoch), seq: Number(seq) }
-    const isWhole = Number.isSafeInteger(height.epoch) && Number.isSafeInteger(height.seq)
-    if (channel === undefined || !isWhole || more.length > 0) return null
+    const isValid = Number.isSafeInteger(height.epoch) && Number.isSafeInteger(height.seq)
+    if (channel === undefined || !isValid || extra.length > 0) return null
     heights.set(channel, height)
   }
   try {

@@ -5,11 +5,11 @@ import type { Statement } from '../records/authority/statement.ts'
 import type { Believed } from '../trust/belief/believed.ts'
 import type { Ruling } from '../trust/intake/admission.ts'
 
-/** Statements in memory at a time. At most 60 KiB each. */
-const parkedMax = 64
+/** Maximum number of buffered statements, each at most 60 KiB. */
+const maxDeferred = 64
 
-/** What a newer trust may change: with its keys more signatures count, and more may be there. */
-const early: ReadonlySet<Code> = new Set<Code>([
+/** Failures that a newer trust may resolve, by adding keys or raising the signature limit. */
+const retryableCodes: ReadonlySet<Code> = new Set<Code>([
   'TRUST_GAP',
   'WRONG_EPOCH',
   'THRESHOLD_NOT_MET',
@@ -23,9 +23,10 @@ interface Arrival {
 }
 
 /**
- * Statements that came before the trust they need. A carrier may bring each only once, as a feed
- * does, and neither signatures of keys unknown today nor drafts that only retired keys signed are
- * kept on disk: so the bytes wait here, in memory and bounded, for the next trust or signature.
+ * A bounded in-memory buffer of statements that arrived before the trust they need. A source such
+ * as a feed delivers each statement only once, and neither signatures by unknown keys nor drafts
+ * signed only by retired keys are stored on disk. They are retried from here when the next trust or
+ * signature arrives.
  */
 export class Parked {
   #arrivals: readonly Arrival[]
@@ -34,27 +35,27 @@ export class Parked {
     this.#arrivals = arrivals
   }
 
-  /** The same ones apart, for a try that may come to nothing. */
+  /** Returns an independent copy, for a batch that may fail. */
   fork(): Parked {
     return new Parked(this.#arrivals)
   }
 
-  /** Of the carrier with the most, the oldest goes first: a flood pushes out its own (S99). */
+  /** When full, drops the busiest sender's oldest entry, so a flood evicts only itself (S99). */
   add(arrival: Arrival): void {
-    if (this.#arrivals.some((one) => equal(one.bytes, arrival.bytes))) return
+    if (this.#arrivals.some((entry) => equal(entry.bytes, arrival.bytes))) return
     const all = [...this.#arrivals, arrival]
-    const drop = all.length > parkedMax ? all.findIndex(({ from }) => from === busiest(all)) : -1
+    const drop = all.length > maxDeferred ? all.findIndex(({ from }) => from === busiestSender(all)) : -1
     this.#arrivals = all.filter((_, index) => index !== drop)
   }
 
-  /** Further signatures on one statement, which has become worth keeping; no longer kept here. */
+  /** Removes and returns the copies of one statement, which may carry further signatures. */
   takeOf(id: Bytes): readonly Arrival[] {
-    const taken = this.#arrivals.filter((one) => equal(one.id, id))
-    this.#arrivals = this.#arrivals.filter((one) => !equal(one.id, id))
+    const taken = this.#arrivals.filter((entry) => equal(entry.id, id))
+    this.#arrivals = this.#arrivals.filter((entry) => !equal(entry.id, id))
     return taken
   }
 
-  /** All of them, oldest first; they are no longer kept. */
+  /** Removes and returns all entries, oldest first. */
   take(): readonly Arrival[] {
     const taken = this.#arrivals
     this.#arrivals = []
@@ -62,39 +63,38 @@ export class Parked {
   }
 }
 
-function busiest(arrivals: readonly Arrival[]): string {
+function busiestSender(arrivals: readonly Arrival[]): string {
   const counts = new Map<string, number>()
   for (const { from } of arrivals) counts.set(from, (counts.get(from) ?? 0) + 1)
   const [first] = [...counts].toSorted(([, a], [, b]) => b - a)
   return first?.[0] ?? ''
 }
 
-/** A statement under the hex of its id, and what was ruled on it. */
-interface Ruled {
+/** A statement's hex id and admission result. */
+interface Evaluated {
   readonly hex: string
   readonly ruling: Ruling
 }
 
 /**
- * Whether a later trust may see more in a statement than was taken from it: it is short of
- * something a trust can bring, or carries signatures of keys that nobody lists yet, as one does
- * that the next signers sign before they are in office.
+ * Whether a statement should be retried under a later trust: it failed for a reason a trust can
+ * resolve, or it carries signatures by keys not listed yet, such as those of incoming signers.
  */
 export function isEarly(
-  { hex, ruling }: Ruled,
+  { hex, ruling }: Evaluated,
   { entries }: Statement,
   { held }: Pick<Believed, 'held'>
 ): boolean {
-  if (ruling.tag === 'refused' || ruling.tag === 'pending') return early.has(ruling.code)
+  if (ruling.tag === 'refused' || ruling.tag === 'pending') return retryableCodes.has(ruling.code)
   const signers = held.get(hex)?.any.known.signers ?? []
   return entries.some((entry) => {
-    if (signers.some((key) => begins(entry.bytes, key))) return false
+    if (signers.some((key) => startsWith(entry.bytes, key))) return false
     return decodeEntry(entry) !== null
   })
 }
 
-function begins(bytes: Bytes, key: Bytes): boolean {
+function startsWith(bytes: Bytes, key: Bytes): boolean {
   const { length } = key
-  for (let at = 0; at < length; at++) if (bytes[at] !== key[at]) return false
+  for (let i = 0; i < length; i++) if (bytes[i] !== key[i]) return false
   return true
 }

@@ -4,14 +4,14 @@ import { compareOrder } from '../trust/belief/order.ts'
 import { authorityDigest } from '../trust/views/digest.ts'
 import type { Files, Height } from './files.ts'
 
-/** Own beliefs remembered; a beacon is at most a day old, and a day has fewer changes. */
-const digestsKept = 64
+/** Enough for a day of changes, which is the maximum age of a beacon. */
+const maxDigests = 64
 
-/** What this node has believed before, on disk before anybody hears of it. */
+/** Durable history of the trust state: recent digests and the height of each channel. */
 export class Past {
   readonly #files: Pick<Files, 'writeSeen' | 'writeDigests'>
   #heights: ReadonlyMap<string, Height>
-  /** The newest last. */
+  /** Oldest first. */
   #digests: readonly string[]
 
   constructor(
@@ -24,7 +24,7 @@ export class Past {
     this.#digests = digests
   }
 
-  /** Whether this was the digest of one of the last 64 beliefs. */
+  /** Whether `digest` matches one of the last 64 trust states. */
   hadDigest(digest: Bytes): boolean {
     return this.#digests.includes(toHex(digest))
   }
@@ -34,27 +34,27 @@ export class Past {
     return this.#heights.get(channel) ?? null
   }
 
-  /** Remembers the digest; one that comes again counts as the newest. */
-  async noteDigest(believed: Believed): Promise<void> {
-    const digest = toHex(authorityDigest(believed))
+  /** Records the state's digest. A repeated digest moves to the end. */
+  async noteDigest(trustState: Believed): Promise<void> {
+    const digest = toHex(authorityDigest(trustState))
     if (this.#digests.at(-1) === digest) return
-    const others = this.#digests.filter((one) => one !== digest)
-    const digests = [...others, digest].slice(-digestsKept)
+    const others = this.#digests.filter((other) => other !== digest)
+    const digests = [...others, digest].slice(-maxDigests)
     await this.#files.writeDigests(digests)
     this.#digests = digests
   }
 
-  /** The heights never fall. `isMoved`: the checkpoint that lies beside them is another one. */
-  async noteHeights(believed: Believed, isMoved: boolean): Promise<void> {
+  /** Raises the heights. `adoptedChanged` forces a write, as the file also holds that trust. */
+  async noteHeights(trustState: Believed, adoptedChanged: boolean): Promise<void> {
     const heights = new Map(this.#heights)
-    for (const { body } of believed.releases) {
-      const held = heights.get(body.channel)
-      if (held !== undefined && compareOrder(body, held) <= 0) continue
+    for (const { body } of trustState.releases) {
+      const current = heights.get(body.channel)
+      if (current !== undefined && compareOrder(body, current) <= 0) continue
       heights.set(body.channel, { epoch: body.epoch, seq: body.seq })
     }
     const hasRisen = [...heights].some(([channel, height]) => this.#heights.get(channel) !== height)
-    if (!hasRisen && !isMoved) return
-    await this.#files.writeSeen(believed, heights)
+    if (!hasRisen && !adoptedChanged) return
+    await this.#files.writeSeen(trustState, heights)
     this.#heights = heights
   }
 }

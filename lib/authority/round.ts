@@ -6,7 +6,7 @@ import { Admission, type Ruling } from '../trust/intake/admission.ts'
 import { isEarly, type Parked } from './parked.ts'
 import type { Wants } from './wants.ts'
 
-/** Bytes of one statement, and the carrier's name in the log. */
+/** An encoded statement, and its sender's name for the log. */
 export interface Arrival {
   readonly bytes: Bytes
   readonly from: string
@@ -19,7 +19,7 @@ export interface Said {
 
 export interface RoundParts {
   readonly start: Believed
-  /** Releases that are never forgotten. */
+  /** Releases exempt from eviction. */
   readonly inUse: readonly Bytes[]
   readonly parked: Parked
   readonly wants: Wants
@@ -27,33 +27,32 @@ export interface RoundParts {
 }
 
 /**
- * Judges what has arrived, one statement after the other, in memory alone: nothing of it holds
- * before it lies on disk. A new trust, or one on the way to it, may be what others were waiting
- * for, and one of those a trust again.
+ * Validates a batch of statements in memory; the caller must persist the result before using it.
+ * Whenever the trust chain changes, deferred statements are retried, which may change it again.
  */
 export class Round {
   readonly #admission: Admission
-  readonly #parked: Parked
+  readonly #deferred: Parked
   readonly #wants: Wants
   readonly #nowMs: number
-  readonly #said: Said[] = []
-  /** Who brought what last, by hex id. */
-  readonly #carriers = new Map<string, string>()
+  readonly #results: Said[] = []
+  /** The last sender of each statement, by hex id. */
+  readonly #senders = new Map<string, string>()
 
   constructor({ start, inUse, parked, wants, nowMs }: RoundParts) {
     this.#admission = new Admission(start, { inUse })
-    this.#parked = parked
+    this.#deferred = parked
     this.#wants = wants
     this.#nowMs = nowMs
   }
 
-  /** Everything that was ruled, in order, those that had waited too. */
+  /** All results in order, including those of retried statements. */
   get said(): readonly Said[] {
-    return this.#said
+    return this.#results
   }
 
   carrierOf(hex: string): string | null {
-    return this.#carriers.get(hex) ?? null
+    return this.#senders.get(hex) ?? null
   }
 
   believed(): Believed {
@@ -63,10 +62,10 @@ export class Round {
   take(arrival: Arrival): Ruling {
     let { trusts } = this.#admission.view
     const ruling = this.#takeOne(arrival)
-    // A list of trusts is a value: another one stands for another chain.
+    // The list is immutable, so a new identity means that the chain changed.
     while (trusts !== this.#admission.view.trusts) {
       trusts = this.#admission.view.trusts
-      for (const early of this.#parked.take()) this.#takeOne(early)
+      for (const deferred of this.#deferred.take()) this.#takeOne(deferred)
     }
     return ruling
   }
@@ -78,24 +77,24 @@ export class Round {
     } catch (error) {
       if (!isOtaError(error)) throw error
       const { code, message } = error
-      return this.#say({ tag: 'refused', code, message, id: null }, from)
+      return this.#record({ tag: 'refused', code, message, id: null }, from)
     }
     const ruling = this.#admission.take(statement, this.#nowMs)
-    this.#say(ruling, from)
+    this.#record(ruling, from)
     const { id } = ruling
     if (id === null) return ruling
     const hex = toHex(id)
     const { view } = this.#admission
     this.#wants.note(view, hex, statement.entries.length)
-    this.#carriers.set(hex, from)
-    const isWaiting = ruling.tag === 'pending' && ruling.isNew
-    const earlier = isWaiting ? this.#parked.takeOf(id) : []
-    if (isEarly({ hex, ruling }, statement, view)) this.#parked.add({ id, bytes, from })
-    return this.#complete(ruling, earlier)
+    this.#senders.set(hex, from)
+    const isNewlyPending = ruling.tag === 'pending' && ruling.isNew
+    const earlier = isNewlyPending ? this.#deferred.takeOf(id) : []
+    if (isEarly({ hex, ruling }, statement, view)) this.#deferred.add({ id, bytes, from })
+    return this.#mergeDeferred(ruling, earlier)
   }
 
-  /** Unites what is pending now with what came too early to be kept; the best ruling of them. */
-  #complete(ruling: Ruling, earlier: ReturnType<Parked['takeOf']>): Ruling {
+  /** Merges deferred copies into a newly pending statement and returns the best result. */
+  #mergeDeferred(ruling: Ruling, earlier: ReturnType<Parked['takeOf']>): Ruling {
     let best = ruling
     for (const arrival of earlier) {
       const next = this.#takeOne(arrival)
@@ -104,8 +103,8 @@ export class Round {
     return best
   }
 
-  #say(ruling: Ruling, from: string): Ruling {
-    this.#said.push({ ruling, from })
+  #record(ruling: Ruling, from: string): Ruling {
+    this.#results.push({ ruling, from })
     return ruling
   }
 }

@@ -7,9 +7,9 @@ import type { KeyPair } from '../trust/keys.ts'
 import { signEvidence } from '../trust/sign.ts'
 
 /**
- * What this node has said, in one file of the home: two bytes of length before each statement. One
- * thing is signed once: after a crash the same words go out again, byte for byte, because two
- * statements under one number are equivocation and would take the node out of the evidence.
+ * A log of the evidence this node has signed, each record prefixed with a two-byte length. After a
+ * crash the same bytes are sent again instead of being re-signed: two different records with one
+ * sequence number are equivocation and would disqualify the node's evidence.
  */
 export class Said {
   readonly #disk: Disk
@@ -26,56 +26,56 @@ export class Said {
     this.#pair = pair
   }
 
-  /** Reads the file back; a torn end, as a power cut leaves it, is cut off. */
+  /** Loads the log, truncating a partial last record left by a power failure. */
   static async open(
     disk: Disk,
     path: string,
-    who: { readonly network: Bytes; readonly pair: KeyPair }
+    identity: { readonly network: Bytes; readonly pair: KeyPair }
   ): Promise<Said> {
-    const said = new Said(disk, path, who.network, who.pair)
+    const log = new Said(disk, path, identity.network, identity.pair)
     const bytes = await disk.read(path)
-    if (bytes !== null) await said.#load(bytes)
-    return said
+    if (bytes !== null) await log.#load(bytes)
+    return log
   }
 
-  /** All statements, to be told again after a restart. */
+  /** All records, for republishing after a restart. */
   all(): readonly Evidence[] {
     return [...this.#byKey.values()]
   }
 
   /**
-   * Signs what was not said before and makes it durable; returns every statement of `drafts`,
-   * old or new. `tsS` is unix time in seconds.
+   * Signs and durably stores the drafts not signed before. Returns the record for every draft, old
+   * or new. `tsS` is unix time in seconds.
    */
   async say(drafts: readonly EvidenceDraft[], tsS: number): Promise<readonly Evidence[]> {
-    const out: Evidence[] = []
-    const fresh = new Map<string, Evidence>()
+    const records: Evidence[] = []
+    const added = new Map<string, Evidence>()
     for (const draft of drafts) {
       const key = draftKey(draft)
-      const held = this.#byKey.get(key) ?? fresh.get(key)
-      const evidence = held ?? signEvidence(this.#network, this.#pair, draft, tsS)
-      if (held === undefined) fresh.set(key, evidence)
-      out.push(evidence)
+      const existing = this.#byKey.get(key) ?? added.get(key)
+      const evidence = existing ?? signEvidence(this.#network, this.#pair, draft, tsS)
+      if (existing === undefined) added.set(key, evidence)
+      records.push(evidence)
     }
-    if (fresh.size === 0) return out
-    await this.#append([...fresh.values()])
-    // Only now is it said: what never reached the disk would be signed anew, under another time.
-    for (const [key, evidence] of fresh) this.#byKey.set(key, evidence)
-    return out
+    if (added.size === 0) return records
+    await this.#append([...added.values()])
+    // Cache only after the write: an unwritten record would be re-signed with a new timestamp.
+    for (const [key, evidence] of added) this.#byKey.set(key, evidence)
+    return records
   }
 
-  /** Forgets what no open rollout asks for, and rewrites the file if that was much. */
+  /** Drops the records that are no longer needed and, if there were any, rewrites the file. */
   async prune(isNeeded: (evidence: Evidence) => boolean): Promise<void> {
     const before = this.#byKey.size
     for (const [key, evidence] of this.#byKey) if (!isNeeded(evidence)) this.#byKey.delete(key)
     if (this.#byKey.size === before) return
-    await this.#disk.writeDurable(this.#path, concat(this.all().map(framed)))
+    await this.#disk.writeDurable(this.#path, concat(this.all().map(frameRecord)))
   }
 
   /** A failed append may leave a partial record that would hide later ones, so rewrite the file. */
   async #append(records: readonly Evidence[]): Promise<void> {
     const mustRewrite = this.#lastWriteFailed
-    const bytes = concat((mustRewrite ? [...this.all(), ...records] : records).map(framed))
+    const bytes = concat((mustRewrite ? [...this.all(), ...records] : records).map(frameRecord))
     this.#lastWriteFailed = true
     if (mustRewrite) await this.#disk.writeDurable(this.#path, bytes)
     else await this.#disk.append(this.#path, bytes)
@@ -84,19 +84,19 @@ export class Said {
 
   async #load(bytes: Bytes): Promise<void> {
     const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-    let at = 0
-    while (at + 2 <= bytes.byteLength) {
-      const end = at + 2 + view.getUint16(at, true)
-      const evidence = end <= bytes.byteLength ? this.#read(bytes.subarray(at + 2, end)) : null
+    let offset = 0
+    while (offset + 2 <= bytes.byteLength) {
+      const end = offset + 2 + view.getUint16(offset, true)
+      const evidence = end <= bytes.byteLength ? this.#decode(bytes.subarray(offset + 2, end)) : null
       if (evidence === null) break
       this.#byKey.set(draftKey(evidence), evidence)
-      at = end
+      offset = end
     }
-    if (at < bytes.byteLength) await this.#disk.truncate(this.#path, at)
+    if (offset < bytes.byteLength) await this.#disk.truncate(this.#path, offset)
   }
 
-  /** Null for what we cannot have written whole: the torn end. */
-  #read(wire: Bytes): Evidence | null {
+  /** Returns null for a partially written record. */
+  #decode(wire: Bytes): Evidence | null {
     try {
       return decodeEvidence(wire, this.#network)
     } catch (error) {
@@ -111,6 +111,6 @@ export function draftKey({ subject, stage, interval, seq, body }: EvidenceDraft)
   return [body.tag, subject.join('.'), stage, interval, seq].join(' ')
 }
 
-function framed({ wire }: Evidence): Bytes {
+function frameRecord({ wire }: Evidence): Bytes {
   return concat([Uint8Array.of(wire.byteLength & 0xff, wire.byteLength >> 8), wire])
 }

@@ -1,3 +1,4 @@
+/** Chooses the statements to offer to peers and to request from them. */
 import { compare, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { trustStepsMax } from '../base/limits.ts'
 import { encodeStatement, STATEMENT } from '../records/authority/statement.ts'
@@ -5,72 +6,75 @@ import type { AuthId } from '../records/frames/authority.ts'
 import type { Believed, Held } from '../trust/belief/believed.ts'
 import type { AnyKnown } from '../trust/belief/known.ts'
 
-/** Ids remembered as asked in vain; then all are forgotten, which only costs asking again. */
-const triedMax = 4_096
+/** The record of tried ids is cleared at this size, at the cost of some repeated requests. */
+const maxTried = 4_096
 
-/** Steps that a list names to a peer that lags behind; the rest of its frame is for the others. */
-const stepsListed = 128
+/** Trust versions listed first for a lagging peer, leaving room in the frame for the rest. */
+const maxCatchUpTrusts = 128
 
-/** What this node offers: admitted or kept, never what is pending (S99). */
+/** Only admitted and kept statements are offered, never pending ones (S99). */
 function isOffered({ standing }: Held): boolean {
   return standing.tag === 'admitted' || standing.tag === 'kept'
 }
 
 /**
- * Everything offered, as AUTH_IDS lists it. T1 and the current trust first, then what lies above
- * `peerTrust`, the version a peer stands on, upwards: it may have to walk (S20). Older trusts come
- * last, so that whoever cuts the list short cuts off history. What a quorum said goes newest first,
- * before revokes, of which one stolen enrol key can make a thousand.
+ * The AUTH_IDS list, ordered so that truncation loses the least important entries:
+ * 1. The current trust and trust 1.
+ * 2. Trusts above the peer's version `peerTrust`, ascending, so that it can catch up (S20).
+ * 3. Other quorum statements, newest first.
+ * 4. Revokes, of which one stolen enrol key could create a thousand.
+ * 5. The remaining trusts.
  */
-export function offeredIds(believed: Believed, peerTrust: number): readonly AuthId[] {
-  const offered = [...believed.held.values()].filter(isOffered)
-  const ranked = offered.map((held) => ({ held, rank: rank(held, believed, peerTrust) }))
+export function offeredIds(trustState: Believed, peerTrust: number): readonly AuthId[] {
+  const offered = [...trustState.held.values()].filter(isOffered)
+  const ranked = offered.map((held) => ({ held, rank: rank(held, trustState, peerTrust) }))
   return ranked
     .toSorted(
       (a, b) => a.rank - b.rank || issuedMs(b.held) - issuedMs(a.held) || byId(a.held, b.held)
     )
-    .map(({ held }) => toId(held))
+    .map(({ held }) => toAuthId(held))
 }
 
-/** A statement with its signatures as carriers bring it, if it is offered; else null. */
+/** An encoded statement with its signatures, or null if it is not offered. */
 export function offeredBytes({ held }: Believed, id: Bytes): Bytes | null {
-  const one = held.get(toHex(id))
-  return one !== undefined && isOffered(one) ? encodeStatement(one.any.known.statement) : null
+  const entry = held.get(toHex(id))
+  return entry !== undefined && isOffered(entry) ? encodeStatement(entry.any.known.statement) : null
 }
 
 /**
- * What to ask a peer for, of what it has: unknown ids, and those of which it holds more signatures,
- * as a rotation adds them. The newest trust first, which may need no walk (S16); then the ones
- * between, upwards from here and 256 at most (S20): each of them is a step that holds; then the
- * rest, old trusts last. Without a trust, the first one and the checkpoint's, which alone prove
- * themselves.
+ * Selects the statements to request from a peer: unknown ones, and those for which it has more
+ * signatures, as after a key rotation.
+ *
+ * The newest trust comes first, as it may follow directly (S16); then intermediate trusts in
+ * ascending order, at most 256 (S20); then the rest, with old trusts last. A node with no trust
+ * requests only those it can verify by id: trust 1 and the checkpoint.
  */
 export class Wants {
   readonly #tried = new Map<string, number>()
-  #under: Believed['trusts'] = []
+  #chain: Believed['trusts'] = []
 
-  /** Remembers what a statement (the hex of its id) brought under the trusts of the moment. */
-  note(believed: Believed, hex: string, sigs: number): void {
-    this.#forgetOld(believed)
-    if (this.#tried.size >= triedMax) this.#tried.clear()
+  /** Records that a statement was tried with `sigs` signatures under the current chain. */
+  note(trustState: Believed, hex: string, sigs: number): void {
+    this.#resetIfChainChanged(trustState)
+    if (this.#tried.size >= maxTried) this.#tried.clear()
     this.#tried.set(hex, Math.max(sigs, this.#tried.get(hex) ?? 0))
   }
 
-  /** What was noted may have come to nothing: everything is asked for again. */
+  /** Forgets all attempts, so that the statements of a failed batch are requested again. */
   clear(): void {
     this.#tried.clear()
   }
 
-  list(believed: Believed, ids: readonly AuthId[]): readonly Bytes[] {
-    this.#forgetOld(believed)
-    const wanted = ids.filter((one) => this.#isWanted(believed, one))
-    return inUrgency(wanted, believed.trust?.body.version ?? 0).map(({ id }) => id)
+  list(trustState: Believed, ids: readonly AuthId[]): readonly Bytes[] {
+    this.#resetIfChainChanged(trustState)
+    const wanted = ids.filter((entry) => this.#isWanted(trustState, entry))
+    return sortByUrgency(wanted, trustState.trust?.body.version ?? 0).map(({ id }) => id)
   }
 
-  #isWanted(believed: Believed, { id, sigs }: AuthId): boolean {
-    const { trust, network, checkpoint, adopted } = believed
+  #isWanted(trustState: Believed, { id, sigs }: AuthId): boolean {
+    const { trust, network, checkpoint, adopted } = trustState
     const hex = toHex(id)
-    const held = believed.held.get(hex)
+    const held = trustState.held.get(hex)
     if (trust === null) {
       const roots = [network, checkpoint?.id, adopted?.id]
       return held === undefined && roots.some((root) => root !== undefined && equal(root, id))
@@ -79,59 +83,59 @@ export class Wants {
     return held === undefined || sigs > held.any.known.signers.length
   }
 
-  /** A new trust may count what the others did not. */
-  #forgetOld({ trusts }: Believed): void {
-    if (trusts === this.#under) return
-    this.#under = trusts
+  /** A new trust may accept signatures that earlier ones did not. */
+  #resetIfChainChanged({ trusts }: Believed): void {
+    if (trusts === this.#chain) return
+    this.#chain = trusts
     this.#tried.clear()
   }
 }
 
-/** Old trusts asked for before other statements, which are likely to name one of them. */
+/** Old trusts requested ahead of other statements, which probably reference one of them. */
 const recentTrusts = 16
 
-function inUrgency(ids: readonly AuthId[], version: number): readonly AuthId[] {
-  const rising = ids.filter(({ type }) => type === STATEMENT.trust).toSorted((a, b) => a.a - b.a)
-  const above = rising.filter(({ a }) => a > version)
+function sortByUrgency(ids: readonly AuthId[], version: number): readonly AuthId[] {
+  const ascending = ids.filter(({ type }) => type === STATEMENT.trust).toSorted((a, b) => a.a - b.a)
+  const above = ascending.filter(({ a }) => a > version)
   const newest = above.slice(-1)
   const between = above.slice(0, -1).slice(0, trustStepsMax - 1)
-  const old = rising.filter(({ a }) => a <= version).toReversed()
+  const old = ascending.filter(({ a }) => a <= version).toReversed()
   const others = ids
     .filter(({ type }) => type !== STATEMENT.trust)
-    .toSorted((a, b) => stops(a) - stops(b) || compare(a.id, b.id))
+    .toSorted((a, b) => typePriority(a) - typePriority(b) || compare(a.id, b.id))
   const recent = old.slice(0, recentTrusts)
   return [...newest, ...between, ...recent, ...others, ...old.slice(recentTrusts)]
 }
 
-/** What may stop a release comes before what may start one. */
-function stops({ type }: AuthId): number {
+/** Controls sort first, so that a pause or abort arrives before its release. */
+function typePriority({ type }: AuthId): number {
   return type === STATEMENT.control ? 0 : 1
 }
 
-function toId({ any }: Held): AuthId {
-  const { id, signers } = any.known
-  const base = { type: typeOf(any), id, a: 0, b: 0, sigs: signers.length }
-  if (any.tag === 'trust') return { ...base, a: any.known.body.version }
-  if (any.tag === 'release') return { ...base, a: any.known.body.epoch, b: any.known.body.seq }
+function toAuthId({ any: parsed }: Held): AuthId {
+  const { id, signers } = parsed.known
+  const base = { type: typeOf(parsed), id, a: 0, b: 0, sigs: signers.length }
+  if (parsed.tag === 'trust') return { ...base, a: parsed.known.body.version }
+  if (parsed.tag === 'release') return { ...base, a: parsed.known.body.epoch, b: parsed.known.body.seq }
   return base
 }
 
-function typeOf(any: AnyKnown): number {
-  return any.tag === 'other' ? any.known.body.type : STATEMENT[any.tag]
+function typeOf(parsed: AnyKnown): number {
+  return parsed.tag === 'other' ? parsed.known.body.type : STATEMENT[parsed.tag]
 }
 
-function rank({ any }: Held, { network, trust }: Believed, peerTrust: number): number {
-  if (any.tag !== 'trust') return any.tag === 'revoke' ? 3.5 : 3
-  if (trust !== null && equal(any.known.id, trust.id)) return 0
-  if (equal(any.known.id, network)) return 1
-  const { version } = any.known.body
-  const isNext = version > peerTrust && version <= peerTrust + stepsListed
+function rank({ any: parsed }: Held, { network, trust }: Believed, peerTrust: number): number {
+  if (parsed.tag !== 'trust') return parsed.tag === 'revoke' ? 3.5 : 3
+  if (trust !== null && equal(parsed.known.id, trust.id)) return 0
+  if (equal(parsed.known.id, network)) return 1
+  const { version } = parsed.known.body
+  const isNext = version > peerTrust && version <= peerTrust + maxCatchUpTrusts
   if (isNext) return 1 + version / Number.MAX_SAFE_INTEGER
   return 4 + (Number.MAX_SAFE_INTEGER - 4 - version)
 }
 
-function issuedMs({ any }: Held): number {
-  return 'head' in any.known.body ? any.known.body.head.issuedMs : 0
+function issuedMs({ any: parsed }: Held): number {
+  return 'head' in parsed.known.body ? parsed.known.body.head.issuedMs : 0
 }
 
 function byId(a: Held, b: Held): number {

@@ -1,6 +1,7 @@
+/** Constants shared by the stores that accept evidence. */
 import type { Offer } from './ports.ts'
 
-/** Clocks of others may run ahead or behind by this much, in ms. */
+/** Tolerated clock difference between nodes, in either direction. */
 export const skewMs = 300_000
 
 export const ignored: Offer = { answer: 'ignored', id: null, spread: 'none', ref: null }

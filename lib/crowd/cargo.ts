@@ -9,46 +9,46 @@ export interface Held {
   readonly rooms: readonly Room[]
   readonly panels: Panels
   readonly censuses: readonly CensusBook[]
-  /** Verdicts, brakes, beacons, attestations: bounded by the keys there are, they always stay. */
+  /** Verdicts and role evidence. These are bounded by the number of keys and never evicted. */
   readonly lasting: readonly SetView[]
-  /** The channel this node follows; null: it follows none, and all are alike. */
+  /** The channel this node follows, or null to treat all channels alike. */
   readonly channel: string | null
 }
 
 /**
- * All evidence by weight, and what of it may go: first statements that later ones replaced, then
- * all that was said of a release whose successor is being reported on, then censuses that are over,
- * then reports of channels that only pass here. What the own channel goes by stays.
+ * Measures the memory used by evidence and lists what may be evicted, in order: replaced records,
+ * evidence on releases whose successor has reports, finished censuses, and reports on other
+ * channels. Current evidence for this node's channel is never evicted.
  */
 export function cargoOf({ rooms, panels, censuses, lasting, channel }: Held): Cargo {
   const ordered = rooms.toSorted((a, b) => issuedMs(a) - issuedMs(b))
-  const past = ordered.filter((room) => ordered.some((other) => isSucceeded(room, other)))
-  const foreign = ordered.filter((room) => channel !== null && channelOf(room) !== channel)
-  const panelsOf = (some: readonly Room[]): readonly Load[] =>
-    some.flatMap(({ rollout }) => panels.load(rollout.hex) ?? [])
-  const reports = ordered.map((room) => room.reports())
-  const all = [...reports, ...panelsOf(ordered), ...censuses]
-  const least = lasting.reduce((sum, { count }) => sum + count * SIZE.voice, 0)
+  const superseded = ordered.filter((evidence) => ordered.some((other) => isSuperseded(evidence, other)))
+  const otherChannels = ordered.filter((evidence) => channel !== null && channelOf(evidence) !== channel)
+  const preflightOf = (subset: readonly Room[]): readonly Load[] =>
+    subset.flatMap(({ rollout }) => panels.load(rollout.hex) ?? [])
+  const reports = ordered.map((evidence) => evidence.reports())
+  const all = [...reports, ...preflightOf(ordered), ...censuses]
+  const permanentBytes = lasting.reduce((sum, { count }) => sum + count * SIZE.voice, 0)
   return {
-    bytes: all.reduce((sum, { bytes }) => sum + bytes, least),
+    bytes: all.reduce((sum, { bytes }) => sum + bytes, permanentBytes),
     loose: lazily([
-      () => ordered.map((room) => room.earlier()),
-      () => [...past.map((room) => room.reports()), ...panelsOf(past)],
-      () => censuses.flatMap((book) => book.loads()),
-      () => foreign.map((room) => room.reports())
+      () => ordered.map((evidence) => evidence.earlier()),
+      () => [...superseded.map((evidence) => evidence.reports()), ...preflightOf(superseded)],
+      () => censuses.flatMap((store) => store.loads()),
+      () => otherChannels.map((evidence) => evidence.reports())
     ])
   }
 }
 
-/** Each group is weighed when those before it did not suffice: they may have shrunk it. */
+/** Measures each group only when it is reached, as earlier evictions may have shrunk it. */
 function* lazily(groups: readonly (() => readonly Load[])[]): Iterable<Load> {
   for (const group of groups) yield* group()
 }
 
-/** One rollout is live per channel: who reports on a later release has left this one behind. */
-function isSucceeded(room: Room, other: Room): boolean {
-  const [one, next] = [room.rollout.known.body, other.rollout.known.body]
-  return one.channel === next.channel && compareOrder(one, next) < 0 && other.isReported
+/** A channel has one live rollout, so reports on a later release supersede this one. */
+function isSuperseded(evidence: Room, other: Room): boolean {
+  const [release, next] = [evidence.rollout.known.body, other.rollout.known.body]
+  return release.channel === next.channel && compareOrder(release, next) < 0 && other.isReported
 }
 
 function channelOf({ rollout }: Room): string {

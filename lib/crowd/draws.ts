@@ -1,20 +1,21 @@
+/** Deterministic draws that assign each node its rollout position, ranks and delays. */
 import { alloc, copy, equal, fromText, toBigInt, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
 import { draw64, draws64 } from '../trust/draw.ts'
 import { hash, hash128 } from '../trust/hash.ts'
 import { ManyHashes } from '../trust/many/hashes.ts'
 
-/** A rank or place: the first eight bytes of a hash, big-endian. */
+/** A rank or position: the first eight bytes of a hash, big-endian. */
 export type U64 = bigint
 
-const whole = 1n << 64n
+const rankSpace = 1n << 64n
 
-/** Place in the order of a release. What is hashed leaves no label to grind (S59). */
+/** A node's position in the rollout order. No input can be varied freely to bias it (S59). */
 export function placeOf(seed: Bytes, nodeKey: Bytes): U64 {
   return draw64('cohort', [seed, nodeKey])
 }
 
-/** `placeOf` for very many nodes. */
+/** A batch version of `drawPosition`. */
 export function placesOf(seed: Bytes): (nodeKey: Bytes) => U64 {
   return draws64('cohort', [seed])
 }
@@ -24,22 +25,22 @@ export interface Lottery {
   readonly resume: number
 }
 
-/** Rank among the reporters of a stage: new ones at each resume. */
+/** A node's rank among the reporters of a stage. Redrawn at each resume. */
 export function reporterRank({ seed, resume }: Lottery, stage: number, nodeKey: Bytes): U64 {
   return draw64('report', [seed, resume, stage, nodeKey])
 }
 
-/** `reporterRank` for very many nodes. */
+/** A batch version of `reporterRank`. */
 export function reporterRanks({ seed, resume }: Lottery, stage: number): (nodeKey: Bytes) => U64 {
   return draws64('report', [seed, resume, stage])
 }
 
-/** Rank among those who may sign verdicts; the same for all three words, so a slot is a node. */
+/** A node's rank among verdict signers. The same for all three kinds, so it counts once. */
 export function verdictRank({ seed, resume }: Lottery, nodeKey: Bytes): U64 {
   return draw64('verdict', [seed, resume, nodeKey])
 }
 
-/** `verdictRank` for very many nodes. */
+/** A batch version of `verdictRank`. */
 export function verdictRanks({ seed, resume }: Lottery): (nodeKey: Bytes) => U64 {
   return draws64('verdict', [seed, resume])
 }
@@ -56,70 +57,69 @@ export function jitterDraw({ lottery, stage, nodeKey }: Delay): U64 {
 }
 
 /** Delay in ms of a switch or an enrolment within a window of `windowMs`. */
-export function jitterMs(delay: Delay, windowMs: number): number {
-  return portion(jitterDraw(delay), windowMs)
+export function jitterMs(input: Delay, windowMs: number): number {
+  return scaleToWindow(jitterDraw(input), windowMs)
 }
 
-/** Delay in ms of a take-back that fleet or quorum ask for, spread over `spreadMs` (S106). */
+/** Delay in ms of a rollback ordered by the fleet or a quorum, within `spreadMs` (S106). */
 export function undoMs(release: Bytes, nodeKey: Bytes, spreadMs: number): number {
-  return portion(draw64('undo', [release, nodeKey]), spreadMs)
+  return scaleToWindow(draw64('undo', [release, nodeKey]), spreadMs)
 }
 
-/** Delay in ms of the fetch after admission, so that turns need no bytes. */
+/** Delay in ms from admission to the prefetch, which downloads ahead of the node's turn. */
 export function prefetchMs(release: Bytes, nodeKey: Bytes, windowMs: number): number {
-  return portion(draw64('prefetch', [release, nodeKey]), windowMs)
+  return scaleToWindow(draw64('prefetch', [release, nodeKey]), windowMs)
 }
 
-/** ⌊ppm · 2⁶⁴ / 10⁶⌋: the place up to which a share of the fleet reaches. */
+/** ⌊ppm · 2⁶⁴ / 10⁶⌋: the position below which that share of the fleet falls. */
 export function shareBound(ppm: number): U64 {
   return (BigInt(ppm) << 64n) / BigInt(PPM)
 }
 
 /**
- * A reporter speaks iff its rank is below this: 1.25 · k · 2⁶⁴ / N_arm, everybody when the arm is
- * no larger. The arm is `nodes` · `armPpm`, with the size that was signed, so that readers draw the
- * same line.
+ * A node reports if its rank is below 1.25 · k · 2⁶⁴ / N, where N is the arm's size; in a small arm
+ * all do. N comes from the signed fleet size, so every node computes the same cutoff.
  */
 export function senderLine(k: number, nodes: number, armPpm: number): U64 {
   const arm = BigInt(nodes) * BigInt(armPpm)
   const wanted = BigInt(k) * 125n * BigInt(PPM)
-  return arm * 100n <= wanted ? whole : (wanted << 64n) / (arm * 100n)
+  return arm * 100n <= wanted ? rankSpace : (wanted << 64n) / (arm * 100n)
 }
 
-/** Verdicts are signed below this: 80 · 2⁶⁴ / N, by everybody up to 80 nodes. */
+/** A node signs verdicts if its rank is below 80 · 2⁶⁴ / N. With up to 80 nodes, all do. */
 export function verdictLine(nodes: number): U64 {
-  return nodes <= 80 ? whole : (80n << 64n) / BigInt(nodes)
+  return nodes <= 80 ? rankSpace : (80n << 64n) / BigInt(nodes)
 }
 
-/** The salt of one census: nobody can choose a key for a ticket that is drawn later. */
+/** The salt of one census. It prevents choosing a key in advance to obtain a low ticket. */
 export function censusSalt(network: Bytes, anchor: Bytes, interval: number): Bytes {
-  const isSame = salted.interval === interval && equal(salted.anchor, anchor)
-  if (isSame && equal(salted.network, network)) return salted.salt
+  const isSame = lastSalt.interval === interval && equal(lastSalt.anchor, anchor)
+  if (isSame && equal(lastSalt.network, network)) return lastSalt.salt
   const count = alloc(4)
   new DataView(count.buffer, count.byteOffset, 4).setUint32(0, interval, false)
   const salt = hash([fromText('upswell/census/1'), network, anchor, count])
-  salted = { network: copy(network), anchor: copy(anchor), interval, salt }
+  lastSalt = { network: copy(network), anchor: copy(anchor), interval, salt }
   return salt
 }
 
-/** The last one: all nodes of one census ask for the same. */
-let salted = { network: alloc(0), anchor: alloc(0), interval: -1, salt: alloc(0) }
+/** The last salt computed, since all tickets of a census use the same one. */
+let lastSalt = { network: alloc(0), anchor: alloc(0), interval: -1, salt: alloc(0) }
 
-/** Ticket of a node in a census: 128 bits, the smaller the better. */
+/** A node's 128-bit census ticket. The smallest tickets form the sample. */
 export function censusTicket(salt: Bytes, nodeKey: Bytes): bigint {
   return toBigInt(hash128([nodeKey], salt))
 }
 
-/** Whether the ticket of a node lies below `line`, for very many nodes. */
-export function ticketsBelow(salt: Bytes, line: bigint): (nodeKey: Bytes) => boolean {
-  const hashes = new ManyHashes(alloc(0), { size: 16, key: salt })
-  const most = Number(line >> 96n)
+/** Returns a fast test for whether a node's ticket is below `cutoff`. */
+export function ticketsBelow(salt: Bytes, cutoff: bigint): (nodeKey: Bytes) => boolean {
+  const hasher = new ManyHashes(alloc(0), { size: 16, key: salt })
+  const cutoffHead = Number(cutoff >> 96n)
   return (nodeKey) => {
-    const ticket = hashes.of(nodeKey)
-    // most are not, and that their first bytes tell
+    const ticket = hasher.of(nodeKey)
+    // The first four bytes almost always decide.
     const head = ticket.getUint32(0, false)
-    if (head !== most) return head < most
-    return ((ticket.getBigUint64(0, false) << 64n) | ticket.getBigUint64(8, false)) < line
+    if (head !== cutoffHead) return head < cutoffHead
+    return ((ticket.getBigUint64(0, false) << 64n) | ticket.getBigUint64(8, false)) < cutoff
   }
 }
 
@@ -128,6 +128,6 @@ export function censusLine(k: number, nodes: number): bigint {
   return nodes * 100 <= k * 125 ? 1n << 128n : ((BigInt(k) * 125n) << 128n) / (BigInt(nodes) * 100n)
 }
 
-function portion(u: U64, windowMs: number): number {
+function scaleToWindow(u: U64, windowMs: number): number {
   return Number((BigInt(Math.floor(windowMs)) * u) >> 64n)
 }

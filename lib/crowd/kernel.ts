@@ -1,12 +1,12 @@
 /**
- * Logarithms that give the same bits on every machine: Q32 logs and Q64 mantissas in BigInt, where
- * every division and shift floors. `Math.log` leaves its last bits to the engine (docs/gate.md §5).
+ * Fixed-point logarithms that are bit-identical on every machine, which `Math.log` is not. Logs are
+ * Q32 and mantissas Q64, in BigInt arithmetic where every division and shift rounds down.
  */
 
 /** A logarithm to base 2 in Q32 fixed point. */
 export type Lg = bigint
 
-/** A positive fraction in lowest terms, so that equal values take equal roundings. */
+/** A positive fraction in lowest terms, so that equal values round identically. */
 export interface Ratio {
   readonly p: bigint
   readonly q: bigint
@@ -45,24 +45,24 @@ export function log2q(a: bigint, b: bigint): Lg {
 
 /** 2^(f / 2³²) in Q32 for f ≤ 0. */
 export function exp2q(f: Lg): bigint {
-  const whole = f >> 32n
-  const fraction = f - (whole << 32n)
+  const integer = f >> 32n
+  const fraction = f - (integer << 32n)
   let r = one
   roots.forEach((root, bit) => {
     if (((fraction >> BigInt(31 - bit)) & 1n) === 1n) r = (r * root) >> 64n
   })
-  const shift = 32n - whole
+  const shift = 32n - integer
   return shift > 200n ? 0n : r >> shift
 }
 
 /** Logarithm of Σ wᵢ · 2^lgᵢ / total: the mean of e-values is an e-value under any dependence. */
 export function mixq(weights: readonly bigint[], lgs: readonly Lg[], total: bigint): Lg {
-  const most = lgs.reduce((a, b) => (a > b ? a : b))
+  const max = lgs.reduce((a, b) => (a > b ? a : b))
   let sum = 0n
   lgs.forEach((lg, i) => {
-    sum += (weights[i] ?? 0n) * exp2q(lg - most)
+    sum += (weights[i] ?? 0n) * exp2q(lg - max)
   })
-  return most + log2q(sum, total << 32n)
+  return max + log2q(sum, total << 32n)
 }
 
 /** The mean with equal weights. */
@@ -79,7 +79,7 @@ export function thresholdq(a: number, b: number): Lg {
   return log2q(BigInt(a), BigInt(b)) + 1n
 }
 
-/** A logarithm as an e-value for people; never compared with a bound. */
+/** Converts a logarithm to an e-value, for display only. */
 export function toE(lg: Lg): number {
   return 2 ** (Number(lg) / 4_294_967_296)
 }
@@ -99,7 +99,7 @@ const roots: readonly bigint[] = (() => {
   return out
 })()
 
-/** ⌊√value⌋ by Newton, from above. */
+/** ⌊√value⌋ by Newton's method, converging from above. */
 function squareRoot(value: bigint): bigint {
   let x = 1n << BigInt((bitLength(value) + 1) >> 1)
   for (;;) {

@@ -16,59 +16,59 @@ import type { Reading, Word } from './sets/verdicts.ts'
 import type { Places } from './sets/membership-book.ts'
 import type { Seated } from './weights.ts'
 
-/** What `decide` asks of the evidence. A fleet that shares one view shares one of these. */
+/** The read-only queries that `decide` makes on the evidence. `hex` is a release id in hex. */
 export interface PoolView {
-  /** The rollout as evidence sees it; null if the release is not kept. */
+  /** Returns null for an unknown release. */
   rollout(hex: string): Rollout | null
   fold(hex: string): Fold
   reporters(hex: string): readonly Reporter[]
   verdicts(hex: string): Reading
   members(nowMs: number): readonly Member[]
   census(nowMs: number): CensusEstimate
-  /** In open membership everybody has a seat, and evidence never halts. */
+  /** With open membership every key has a seat, and evidence never halts a rollout. */
   readonly isOpen: boolean
   seatOf(nodeKey: Bytes): PoolSeat | null
-  /** The fleet by declared responsibility, as far as its certificates are here. */
+  /** Node counts by tier, from the certificates held. */
   tiers(): Tiers
-  /** Who waits for its weight, by the hex of its key, and for which stage of a release. */
+  /** Nodes delayed because of their weight: hex key to the stage they wait for. */
   heldByWeight(hex: string): ReadonlyMap<string, number>
-  /** Whether a node weighs more than the mean of those whose certificates are here. */
+  /** Whether a node's weight is above the mean of the known members. */
   isHeavy(nodeKey: Bytes): boolean
   /** Whether a report of this rank would be among the k that count. */
-  lacksReport(hex: string, place: ReportPlace): boolean
-  lacksVerdict(hex: string, word: Word, nodeKey: Bytes): boolean
-  /** What the first able nodes found in their shadows, before anybody cut over (S115). */
+  lacksReport(hex: string, position: ReportPlace): boolean
+  lacksVerdict(hex: string, kind: Word, nodeKey: Bytes): boolean
+  /** Results of the shadow runs that precede the first cutover (S115). */
   shadows(hex: string): Shadows
-  /** Whether a shadow at this place of the order would add anything. */
-  lacksShadow(hex: string, place: U64): boolean
-  /** How operators voted on a release; null if it is not kept. */
+  /** Whether a shadow run by the node at this position is still needed. */
+  lacksShadow(hex: string, position: U64): boolean
+  /** The operators' votes, or null for an unknown release. */
   votes(hex: string): Votes | null
-  /** What brakes do to a release; they run from receipt (S104). */
+  /** The effect of brakes on a release, timed from their receipt (S104). */
   brakes(hex: string, nowMs: number): Brakes
-  /** What builders say about one artifact, by its place in the release (S54, S55, S56). */
+  /** The builders' results for one artifact (S54, S55, S56). */
   attestations(hex: string, artifactIndex: number, nowMs: number): Attestations
-  /** How the key stands to a release that its policy names beside the signers. */
+  /** The decision of the endorser named in the release's policy. */
   endorsement(hex: string, nowMs: number): Endorsement
-  /** How old the newest word of the beacons is (S37, S38). */
+  /** The age of the newest beacons (S37, S38). */
   freshness(nowMs: number): Freshness
-  /** What fresh beacons name and this node never had (S39, S40). */
+  /** A state that fresh beacons report and this node has never had (S39, S40). */
   claim(nowMs: number): Claim | null
 }
 
 export interface PoolOptions {
-  /** Stands in for the check of evidence signatures, in a simulated fleet that signs nothing. */
+  /** Replaces signature verification, for simulations. */
   readonly verify?: (evidence: Evidence) => boolean
-  /** Stands in for memberships: the seat of a reporting key by its hex, or null. */
+  /** Replaces the membership lookup by hex key, for simulations. */
   readonly seatOf?: (hex: string) => PoolSeat | null
   readonly tiers?: Tiers
-  /** Stands in for all that sit, where weights are simulated too. */
+  /** Replaces the list of members, for simulations that use weights. */
   readonly seated?: () => readonly Seated[]
-  /** The channel this node follows: reports on others go first when memory is short. */
+  /** The channel this node follows. Reports on other channels may be evicted. */
   readonly channel?: string
-  /** Most that evidence may take in memory; 32 MiB unless told. */
+  /** Memory limit for evidence. Default: 32 MiB. */
   readonly bytesMax?: number
-  /** Reporting key of this node: its seat stays, however many others speak. */
+  /** This node's key, whose membership is never evicted. */
   readonly own?: Bytes
-  /** How many memberships are held; 4,096 and 16,384 unless told. */
+  /** Membership limits. Default: 4,096 common and 16,384 others. */
   readonly places?: Places
 }

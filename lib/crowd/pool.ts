@@ -31,99 +31,99 @@ import { openSeat, type PoolSeat } from './sets/seats.ts'
 import type { Reading, Word } from './sets/verdicts.ts'
 import { heldByWeight, isHeavy, weightOfAll, type Seated } from './weights.ts'
 
-const nobody: readonly Seated[] = []
+const noMembers: readonly Seated[] = []
 
-/** Reports of keys whose certificate is not here yet, kept until it comes. */
-const parkedMax = 256
+/** Maximum records buffered while their signers' certificates have not arrived. */
+const maxDeferred = 256
 
 /**
- * All evidence a node holds: a set that grows by union, so that the same statements give the same
- * pool whatever their order, repetition or way. Cheapest checks first; the signature comes last.
+ * All evidence a node holds. It merges by set union, so the same records give the same pool
+ * regardless of order, repetition or route. Cheap checks run first and signatures last.
  */
 export class Pool implements EvidencePool, PoolView {
   readonly #options: PoolOptions
-  #believed: Believed
+  #trustState: Believed
   readonly #memberships: MembershipBook
   readonly #census: CensusBook
-  /** Said each ten minutes while an era is ahead; the rollouts do not look here. */
+  /** Taken every ten minutes while an era is pending. Not used for rollouts. */
   readonly #eraCensus: CensusBook
-  readonly #acts: Acts
-  readonly #rooms: Rooms
-  readonly #panels: Panels
-  #parked: Evidence[] = []
-  readonly #ceiling: Ceiling
+  readonly #roles: Acts
+  readonly #rollouts: Rooms
+  readonly #preflight: Panels
+  #deferred: Evidence[] = []
+  readonly #budget: Ceiling
 
-  constructor(believed: Believed, options: PoolOptions = {}) {
-    this.#ceiling = new Ceiling(() => this.#cargo(), options.bytesMax)
-    this.#believed = believed
+  constructor(trustState: Believed, options: PoolOptions = {}) {
+    this.#budget = new Ceiling(() => this.#measure(), options.bytesMax)
+    this.#trustState = trustState
     this.#options = options
-    this.#memberships = new MembershipBook(believed, options.own, options.places)
-    this.#census = new CensusBook(believed.network)
-    this.#eraCensus = new CensusBook(believed.network, tenMinutes)
-    this.#acts = new Acts({ believed, verify: (evidence) => this.#verify(evidence) })
-    const judges = {
+    this.#memberships = new MembershipBook(trustState, options.own, options.places)
+    this.#census = new CensusBook(trustState.network)
+    this.#eraCensus = new CensusBook(trustState.network, tenMinutes)
+    this.#roles = new Acts({ believed: trustState, verify: (evidence) => this.#verify(evidence) })
+    const checks = {
       verify: (evidence: Evidence) => this.#verify(evidence),
       isSeated: (node: Node) => this.#isSeated(node)
     }
-    this.#panels = new Panels(believed, judges)
-    this.#rooms = new Rooms(believed, judges)
+    this.#preflight = new Panels(trustState, checks)
+    this.#rollouts = new Rooms(trustState, checks)
   }
 
   /**
-   * To be called whenever belief changes: rollouts open and close, slots die with their revoke,
-   * brakes, beacons and attestations with their key. `hadDigest` tells digests that were believed
-   * before, also before a restart; once given it stays.
+   * Call on every change of the trust state. Opens and closes rollouts, and drops the evidence of
+   * revoked slots and removed keys. `hadDigest` recognises earlier states, across restarts; if it
+   * is omitted, the previous function stays in use.
    */
   setContext(context: { readonly believed: Believed; readonly hadDigest?: HadDigest }): void {
-    const { believed, hadDigest } = context
-    this.#acts.setContext(believed, hadDigest)
-    if (believed === this.#believed) return
-    this.#believed = believed
-    this.#memberships.setBelieved(believed)
-    this.#rooms.setBelieved(believed)
-    this.#panels.setBelieved(believed)
-    this.#keepSeated()
+    const { believed: trustState, hadDigest } = context
+    this.#roles.setContext(trustState, hadDigest)
+    if (trustState === this.#trustState) return
+    this.#trustState = trustState
+    this.#memberships.setBelieved(trustState)
+    this.#rollouts.setBelieved(trustState)
+    this.#preflight.setBelieved(trustState)
+    this.#dropUnseated()
   }
 
   offer(item: Bytes, nowMs: number): Offer {
     try {
       if (item[0] === 0x75) return this.#offerMembership(item, nowMs)
-      return this.add(decodeEvidence(item, this.#believed.network), nowMs)
+      return this.add(decodeEvidence(item, this.#trustState.network), nowMs)
     } catch (error) {
-      // what cannot be read is the neighbour's fault, unless it is only newer than this node
+      // Undecodable input is the peer's fault, unless it comes from a newer version.
       if (!isOtaError(error)) throw error
       return isOtaError(error, 'UNSUPPORTED') ? ignored : rejected
     }
   }
 
-  /** Takes in evidence that is decoded already: one's own, or a simulated node's. */
+  /** Adds evidence that is already decoded: this node's own, or a simulated node's. */
   add(evidence: Evidence, nowMs: number): Offer {
     const { tag } = evidence.body
     if (tag === 'brake' || tag === 'beacon' || tag === 'attest' || tag === 'endorse') {
-      return this.#acts.add(evidence, nowMs)
+      return this.#roles.add(evidence, nowMs)
     }
     if (evidence.tsS * 1_000 > nowMs + skewMs) return ignored
     const hex = toHex(evidence.signer)
     const seat = this.#seat(hex, evidence.signer)
     if (seat === null) {
-      this.#park(evidence)
+      this.#defer(evidence)
       return ignored
     }
-    if (tag !== 'verdict' && this.#ceiling.isFull()) return ignored
+    if (tag !== 'verdict' && this.#budget.isFull()) return ignored
     const isShadow = tag === 'outcome' && evidence.stage === 0
-    if (isShadow || tag === 'vote') return this.#panels.add(evidence, seat)
+    if (isShadow || tag === 'vote') return this.#preflight.add(evidence, seat)
     if (tag === 'enrol' || tag === 'outcome') {
-      return this.#rooms.addReport(evidence, hex, seat, nowMs)
+      return this.#rollouts.addReport(evidence, hex, seat, nowMs)
     }
     if (tag === 'census') return this.#addCensus(evidence, seat, nowMs)
-    // one voter per slot: without slots nothing bounds the voters (S60)
-    return this.isOpen ? ignored : this.#rooms.addVerdict(evidence, hex, seat)
+    // Open membership has no slots to limit the number of voters, so ignore verdicts (S60).
+    return this.isOpen ? ignored : this.#rollouts.addVerdict(evidence, hex, seat)
   }
 
   sets(): readonly SetView[] {
     const censuses = [...this.#census.views(), ...this.#eraCensus.views()]
-    const others = [...this.#panels.views(), ...censuses, ...this.#acts.views()]
-    const views = [this.#memberships.view(), ...this.#rooms.views(), ...others]
+    const others = [...this.#preflight.views(), ...censuses, ...this.#roles.views()]
+    const views = [this.#memberships.view(), ...this.#rollouts.views(), ...others]
     return views.filter((view) => view.count > 0)
   }
 
@@ -143,22 +143,22 @@ export class Pool implements EvidencePool, PoolView {
   }
 
   rollout(hex: string): Rollout | null {
-    return this.#rooms.get(hex)?.rollout ?? null
+    return this.#rollouts.get(hex)?.rollout ?? null
   }
 
   fold(hex: string): Fold {
-    // belief may be a moment ahead of the evidence: a release not opened yet has none
-    return this.#rooms.get(hex)?.fold() ?? emptyFold
+    // The trust state may briefly list a release that the pool has not opened yet.
+    return this.#rollouts.get(hex)?.fold() ?? emptyFold
   }
 
   reporters(hex: string): readonly Reporter[] {
-    return this.#rooms.get(hex)?.reporters() ?? []
+    return this.#rollouts.get(hex)?.reporters() ?? []
   }
 
   verdicts(hex: string): Reading {
-    const room = this.#rooms.get(hex)
-    if (room === undefined || this.isOpen) return { tag: 'none', voters: 0 }
-    return room.reading()
+    const evidence = this.#rollouts.get(hex)
+    if (evidence === undefined || this.isOpen) return { tag: 'none', voters: 0 }
+    return evidence.reading()
   }
 
   members(nowMs: number): readonly Member[] {
@@ -169,18 +169,18 @@ export class Pool implements EvidencePool, PoolView {
     return this.#census.estimate(nowMs)
   }
 
-  /** The fleet as eras ask for it. */
+  /** The census data used to decide on eras. */
   eraHeard(nowMs: number): EraHeard {
     return eraHeard(this.#census, this.#eraCensus, nowMs)
   }
 
-  /** The fleet by what its nodes run, by platform and by eras (`ota-node versions`). */
+  /** The fleet broken down by release, platform and era (`ota-node versions`). */
   fleet(nowMs: number): Fleet {
     return fleetOf(this.#census.newest(nowMs), this.census(nowMs), (key) => this.seatOf(key))
   }
 
   get isOpen(): boolean {
-    return this.#believed.trust?.body.membership !== 'enrolled'
+    return this.#trustState.trust?.body.membership !== 'enrolled'
   }
 
   seatOf(nodeKey: Bytes): PoolSeat | null {
@@ -205,109 +205,109 @@ export class Pool implements EvidencePool, PoolView {
   #seated(): readonly Seated[] {
     const { seated, seatOf } = this.#options
     if (seated !== undefined) return seated()
-    return this.isOpen || seatOf !== undefined ? nobody : this.#memberships.seated()
+    return this.isOpen || seatOf !== undefined ? noMembers : this.#memberships.seated()
   }
 
-  /** Slots that two keys claim; nobody speaks for them until they are revoked (S103). */
+  /** Number of slots claimed by two keys. Neither key counts (S103). */
   doubledSlots(): number {
     return this.#memberships.doubled()
   }
 
-  lacksReport(hex: string, place: ReportPlace): boolean {
-    return this.#rooms.get(hex)?.lacks(place) ?? false
+  lacksReport(hex: string, position: ReportPlace): boolean {
+    return this.#rollouts.get(hex)?.lacks(position) ?? false
   }
 
-  lacksVerdict(hex: string, word: Word, nodeKey: Bytes): boolean {
-    const room = this.#rooms.get(hex)
-    if (room === undefined) return false
-    return room.verdicts.hasRoom(word, verdictRank(room.rollout.lottery, nodeKey), toHex(nodeKey))
+  lacksVerdict(hex: string, kind: Word, nodeKey: Bytes): boolean {
+    const evidence = this.#rollouts.get(hex)
+    if (evidence === undefined) return false
+    return evidence.verdicts.hasRoom(kind, verdictRank(evidence.rollout.lottery, nodeKey), toHex(nodeKey))
   }
 
   shadows(hex: string): Shadows {
-    return this.#panels.shadows(hex)
+    return this.#preflight.shadows(hex)
   }
 
-  lacksShadow(hex: string, place: U64): boolean {
-    return this.#panels.lacksShadow(hex, place)
+  lacksShadow(hex: string, position: U64): boolean {
+    return this.#preflight.lacksShadow(hex, position)
   }
 
   votes(hex: string): Votes | null {
-    return this.#panels.votes(hex)
+    return this.#preflight.votes(hex)
   }
 
   brakes(hex: string, nowMs: number): Brakes {
-    return this.#acts.brakes(hex, nowMs)
+    return this.#roles.brakes(hex, nowMs)
   }
 
   attestations(hex: string, artifactIndex: number, nowMs: number): Attestations {
-    return this.#acts.attestations({ hex, index: artifactIndex }, nowMs)
+    return this.#roles.attestations({ hex, index: artifactIndex }, nowMs)
   }
 
   endorsement(hex: string, nowMs: number): Endorsement {
-    return this.#acts.endorsement(hex, nowMs)
+    return this.#roles.endorsement(hex, nowMs)
   }
 
   freshness(nowMs: number): Freshness {
-    return this.#acts.freshness(nowMs)
+    return this.#roles.freshness(nowMs)
   }
 
   claim(nowMs: number): Claim | null {
-    return this.#acts.claim(nowMs)
+    return this.#roles.claim(nowMs)
   }
 
   /**
-   * What must be written durably and handed to `restore`: when brakes were heard, and how far the
-   * beacons counted. The same list until something changes.
+   * The records to store durably and pass to `restore`, which preserve brake receipt times and
+   * beacon sequence numbers. Returns the same array until something changes.
    */
   kept(): readonly Kept[] {
-    return this.#acts.kept()
+    return this.#roles.kept()
   }
 
-  /** To be called before anything is offered: dates of receipt stay, numbers never fall. */
-  restore(kept: readonly Kept[], nowMs: number): void {
-    this.#acts.restore(kept, nowMs)
+  /** Loads persisted records. Call before offering any evidence. */
+  restore(records: readonly Kept[], nowMs: number): void {
+    this.#roles.restore(records, nowMs)
   }
 
   #addCensus(evidence: Evidence, seat: PoolSeat, nowMs: number): Offer {
     const { seq, ttlS, tsS } = evidence
-    const [book, pace] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
-    const staleMs = Math.min(ttlS * 1_000, ttlMsOf(pace)) + skewMs
+    const [store, schedule] = seq === 0 ? [this.#census, hourly] : [this.#eraCensus, tenMinutes]
+    const staleMs = Math.min(ttlS * 1_000, ttlMsOf(schedule)) + skewMs
     if (ttlS === 0 || tsS * 1_000 + staleMs < nowMs) return ignored
     const anchor = this.#anchor(evidence.subject)
     if (anchor === null || seat.issuedMs >= anchor.beforeMs) return ignored
-    return book.offer(evidence, anchor.id, { nowMs, verify: (one) => this.#verify(one) })
+    return store.offer(evidence, anchor.id, { nowMs, verify: (record) => this.#verify(record) })
   }
 
   #offerMembership(item: Bytes, nowMs: number): Offer {
-    if (this.#memberships.isFull) this.#askForSpeakers(nowMs)
-    const offer = this.#memberships.offer(item, this.#believed.network, nowMs)
+    if (this.#memberships.isFull) this.#markActiveSeats(nowMs)
+    const offer = this.#memberships.offer(item, this.#trustState.network, nowMs)
     if (offer.answer !== 'accepted') return offer
-    if (offer.spread !== 'none') this.#keepSeated()
-    const parked = this.#parked
-    this.#parked = []
-    for (const evidence of parked) this.add(evidence, nowMs)
+    if (offer.spread !== 'none') this.#dropUnseated()
+    const deferred = this.#deferred
+    this.#deferred = []
+    for (const evidence of deferred) this.add(evidence, nowMs)
     return offer
   }
 
-  /** Whoever is held to have said something keeps the seat that makes it readable. */
-  #askForSpeakers(nowMs: number): void {
-    this.#keepSeated()
-    for (const room of this.#rooms.all) room.reading()
+  /** Looks up the seat of every signer with stored evidence, which protects it from eviction. */
+  #markActiveSeats(nowMs: number): void {
+    this.#dropUnseated()
+    for (const evidence of this.#rollouts.all) evidence.reading()
     for (const { key } of this.members(nowMs)) this.seatOf(key)
   }
 
-  #cargo(): Cargo {
-    const rooms = this.#rooms.all
-    const lasting = [...rooms.flatMap((room) => room.verdictViews()), ...this.#acts.views()]
+  #measure(): Cargo {
+    const rollouts = this.#rollouts.all
+    const permanent = [...rollouts.flatMap((evidence) => evidence.verdictViews()), ...this.#roles.views()]
     const censuses = [this.#census, this.#eraCensus]
     const { channel = null } = this.#options
-    return cargoOf({ rooms, panels: this.#panels, censuses, lasting, channel })
+    return cargoOf({ rooms: rollouts, panels: this.#preflight, censuses, lasting: permanent, channel })
   }
 
   #anchor(subject: Bytes): { readonly id: Bytes; readonly beforeMs: number } | null {
-    const { network } = this.#believed
+    const { network } = this.#trustState
     if (equal(subject, network.subarray(0, 16))) return { id: network, beforeMs: Infinity }
-    const rollout = this.#rooms.about(subject)
+    const rollout = this.#rollouts.about(subject)
     return rollout === undefined ? null : { id: rollout.id, beforeMs: rollout.votersBeforeMs }
   }
 
@@ -321,17 +321,17 @@ export class Pool implements EvidencePool, PoolView {
     return (this.#options.verify ?? verifyEvidence)(evidence)
   }
 
-  #park(evidence: Evidence): void {
-    this.#parked.push(evidence)
-    if (this.#parked.length > parkedMax) this.#parked.shift()
+  #defer(evidence: Evidence): void {
+    this.#deferred.push(evidence)
+    if (this.#deferred.length > maxDeferred) this.#deferred.shift()
   }
 
   #isSeated({ hex, key }: Node): boolean {
     return this.#seat(hex, key) !== null
   }
 
-  #keepSeated(): void {
-    this.#rooms.keep()
-    this.#panels.keep()
+  #dropUnseated(): void {
+    this.#rollouts.keep()
+    this.#preflight.keep()
   }
 }

@@ -1,10 +1,11 @@
+/** The interface between the evidence pool and gossip. */
 import type { Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import type { SetRef } from '../records/frames/set-ref.ts'
 
 export type { SetRef }
 
-/** A live set as it is advertised and walked. */
+/** A snapshot of one evidence set, for advertising and anti-entropy. */
 export interface SetView {
   readonly ref: SetRef
   readonly count: number
@@ -14,27 +15,30 @@ export interface SetView {
 }
 
 /**
- * accepted: verified, held, to be forwarded · duplicate: held already · ignored: not for us, or
- * beaten, no fault of the sender · rejected: the neighbour should have known.
+ * The result of offering a record to the pool:
+ * - `accepted`: verified and stored; relay it as `spread` says.
+ * - `duplicate`: already stored.
+ * - `ignored`: irrelevant or outranked, through no fault of the sender.
+ * - `rejected`: invalid; the sender should not have relayed it.
  */
 export interface Offer {
   readonly answer: 'accepted' | 'duplicate' | 'ignored' | 'rejected'
   readonly id: Bytes | null
   readonly spread: 'eager' | 'lazy' | 'none'
   readonly ref: SetRef | null
-  /** Worth an event: `CLOCK_SKEW`, a beacon key dates itself ahead of the clock (S48). */
+  /** A condition to log: `CLOCK_SKEW` for a future-dated beacon (S48). */
   readonly code?: Code
 }
 
-/** What gossip needs of the evidence: take one in, list what there is, give one out. */
+/** The operations that gossip needs: add a record, list the sets, fetch a record. */
 export interface EvidencePool {
   /** `item` is evidence in its wire form, or a membership (first byte 0x75). */
   offer(item: Bytes, nowMs: number): Offer
   sets(): readonly SetView[]
   get(id: Bytes): Bytes | null
   /**
-   * The membership of whoever said `item`, where not everybody knows it: it goes before the item.
-   * Null: nothing is needed; absent: nothing ever is.
+   * The membership of the signer of `item`, to be sent first because the peer may lack it. Returns
+   * null if it is not needed. Pools that never need one omit this method.
    */
   vouch?(item: Bytes): Bytes | null
 }

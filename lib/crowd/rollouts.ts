@@ -1,3 +1,4 @@
+/** Derives the parameters of each rollout from the trust state. */
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { DAY, HOUR } from '../base/units.ts'
 import type { Policy } from '../records/authority/policy.ts'
@@ -11,7 +12,7 @@ import { bandsOf, type Bands } from './bands.ts'
 import type { Lottery } from './draws.ts'
 import type { PoolSeat } from './sets/seats.ts'
 
-/** A release as evidence about it is read: its draw, its plan, and who may report. */
+/** The parameters for interpreting evidence on a release: its draw, plan and eligibility rules. */
 export interface Rollout {
   readonly known: KnownRelease
   readonly id: Bytes
@@ -22,48 +23,47 @@ export interface Rollout {
   readonly policy: Policy
   readonly bands: Bands
   readonly resume: number
-  /** What it has trees for, in order: nodes of one platform are compared with each other. */
+  /** The release's platforms, sorted. Nodes are compared only within a platform. */
   readonly platforms: readonly string[]
-  /** Tests of labels by which the policy divides it further; none where they would be too many. */
+  /** Label selectors that subdivide each platform. Empty if there would be too many groups. */
   readonly strata: readonly string[]
   /** Reporting keys that a resume excluded, in hex. */
   readonly excluded: ReadonlySet<string>
-  /** Certificates issued before this report (S62); verdict and census: `votersBeforeMs`. */
+  /**
+   * To report, a certificate must predate this (S62); `votersBeforeMs` is for verdicts and census.
+   */
   readonly reportersBeforeMs: number
   readonly votersBeforeMs: number
 }
 
-/**
- * All rollouts of what is believed, by the hex of the release id. It is a pure function of
- * `believed` and kept beside it, so that a fleet that shares one view computes it once.
- */
-export function rolloutsOf(believed: Believed): ReadonlyMap<string, Rollout> {
-  const held = memo.get(believed)
-  if (held !== undefined) return held
-  const out = new Map<string, Rollout>()
-  for (const known of believed.releases) {
-    const rollout = rolloutOf(believed, known)
-    out.set(rollout.hex, rollout)
+/** The rollouts of all admitted releases, by hex id. Memoised per trust state. */
+export function rolloutsOf(trustState: Believed): ReadonlyMap<string, Rollout> {
+  const cached = memo.get(trustState)
+  if (cached !== undefined) return cached
+  const rollouts = new Map<string, Rollout>()
+  for (const known of trustState.releases) {
+    const rollout = buildRollout(trustState, known)
+    rollouts.set(rollout.hex, rollout)
   }
-  memo.set(believed, out)
-  return out
+  memo.set(trustState, rollouts)
+  return rollouts
 }
 
 const memo = new WeakMap<Believed, ReadonlyMap<string, Rollout>>()
 
-/** Networks younger than this have no old keys, so nobody's age is asked for. */
-const youngMs = 7 * DAY
+/** Certificate age requirements are waived in networks younger than this. */
+const youngNetworkMs = 7 * DAY
 
-function rolloutOf(believed: Believed, known: KnownRelease): Rollout {
+function buildRollout(trustState: Believed, known: KnownRelease): Rollout {
   const { body, id } = known
   const hex = toHex(id)
-  const resume = resumeNumber(believed, id)
+  const resume = resumeNumber(trustState, id)
   const issuedMs = body.head.issuedMs
-  const waived = body.policy.plan.small || issuedMs - foundedMs(believed) < youngMs
-  const previous = admittedReleases(believed, body.channel).find(
+  const waived = body.policy.plan.small || issuedMs - foundedMs(trustState) < youngNetworkMs
+  const previous = admittedReleases(trustState, body.channel).find(
     (other) => compareOrder(other.body, body) < 0
   )
-  const reporters = Math.max(previous?.body.head.issuedMs ?? 0, issuedMs - youngMs + 1)
+  const reporterCutoffMs = Math.max(previous?.body.head.issuedMs ?? 0, issuedMs - youngNetworkMs + 1)
   const platforms = [...new Set(body.artifacts.map(({ platform }) => platform))].toSorted()
   return {
     known,
@@ -75,33 +75,35 @@ function rolloutOf(believed: Believed, known: KnownRelease): Rollout {
     bands: bandsOf(body.policy),
     resume,
     platforms,
-    strata: testsFor(body.policy, platforms.length),
-    excluded: new Set(excludedKeys(believed, id).map(toHex)),
-    reportersBeforeMs: waived ? Infinity : reporters,
+    strata: labelSelectors(body.policy, platforms.length),
+    excluded: new Set(excludedKeys(trustState, id).map(toHex)),
+    reportersBeforeMs: waived ? Infinity : reporterCutoffMs,
     votersBeforeMs: waived ? Infinity : issuedMs - HOUR + 1
   }
 }
 
-/** A stratum has four bits for platform and label together: where they do not fit, labels go. */
-function testsFor({ ext }: Policy, platforms: number): readonly string[] {
-  const tests = strataOf(ext)
-  if (typeof tests === 'string') return []
-  return (tests.length + 1) * Math.max(1, platforms) <= groupsMax ? tests : []
+/**
+ * A stratum has four bits for platform and label together. Labels are dropped if they do not fit.
+ */
+function labelSelectors({ ext }: Policy, platforms: number): readonly string[] {
+  const selectors = strataOf(ext)
+  if (typeof selectors === 'string') return []
+  return (selectors.length + 1) * Math.max(1, platforms) <= groupsMax ? selectors : []
 }
 
 const groupsMax = 16
 
-/** How many groups are compared apart: platforms times labels, with one for those that fit none. */
+/** Number of comparison groups: platforms times labels, including one for unmatched nodes. */
 export function groupsOf({ platforms, strata }: Pick<Rollout, 'platforms' | 'strata'>): number {
   return Math.min(groupsMax, Math.max(1, platforms.length) * (strata.length + 1))
 }
 
-/** Stages by which a node lags behind its place: its tier, unless the plan goes by chance alone. */
+/** Stages by which a node is delayed: its tier, or 0 if the plan's order is purely random. */
 export function lagIn({ policy }: Rollout, { lag }: Pick<PoolSeat, 'lag'>): 0 | 1 | 2 {
   return policy.how.order === 'random' ? 0 : lag
 }
 
-/** When the network was founded, as far as it is known here. */
+/** The date of trust 1, or 0 if it is not held. */
 function foundedMs({ trusts }: Believed): number {
   const first = trusts.find(({ body }) => body.version === 1)
   return first?.body.issuedMs ?? 0

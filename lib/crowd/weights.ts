@@ -1,3 +1,4 @@
+/** Delays heavily weighted nodes so that a stage does not expose too much of the fleet's weight. */
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
 import { stageOf } from './bands.ts'
@@ -5,87 +6,86 @@ import { placeOf, type U64 } from './draws.ts'
 import { lagIn, type Rollout } from './rollouts.ts'
 import type { PoolSeat } from './sets/seats.ts'
 
-/** A reporting key and the seat it has. */
+/** A node key and its seat. */
 export interface Seated {
   readonly key: Bytes
   readonly seat: PoolSeat
 }
 
-interface Heavy {
+interface HeavyNode {
   readonly hex: string
   readonly weight: number
   readonly u: U64
-  /** The stage of its place; 0: only the end of the rollout reaches it. */
+  /** The stage drawn for it, or 0 if it upgrades only on completion. */
   readonly stage: number
 }
 
-/** Whether a node weighs more than the mean of its fleet: only such a one ever waits for it. */
-export function isHeavy(weight: number, all: Sum): boolean {
-  return weight * all.nodes > all.weight
+/** Whether a weight is above the fleet's mean. Only such nodes are ever delayed. */
+export function isHeavy(weight: number, total: Totals): boolean {
+  return weight * total.nodes > total.weight
 }
 
-/** All weight that sits, and on how many nodes; counted once per list. */
-export function weightOfAll(seated: readonly Seated[]): Sum {
-  const held = sums.get(seated)
-  if (held !== undefined) return held
-  const weight = seated.reduce((all, { seat }) => all + (seat.weight ?? 1), 0)
+/** The total weight and node count, cached per list. */
+export function weightOfAll(seated: readonly Seated[]): Totals {
+  const cached = totalsCache.get(seated)
+  if (cached !== undefined) return cached
+  const weight = seated.reduce((total, { seat }) => total + (seat.weight ?? 1), 0)
   const sum = { weight, nodes: seated.length }
-  sums.set(seated, sum)
+  totalsCache.set(seated, sum)
   return sum
 }
 
-interface Sum {
+interface Totals {
   readonly weight: number
   readonly nodes: number
 }
 
-const sums = new WeakMap<readonly Seated[], Sum>()
+const totalsCache = new WeakMap<readonly Seated[], Totals>()
 
 /**
- * Who waits longer than its place because of its weight, by hex, and for which stage; Infinity: for
- * the end of the rollout. In the order of their places heavy nodes take what the light ones leave
- * of the share of all weight that a stage may reach, so that a tenth of the nodes is never half of
- * what hangs on the fleet. Of nodes that weigh alike none waits (docs/gate.md §3).
+ * Maps the hex key of each delayed node to the stage it waits for (Infinity: completion). Heavy
+ * nodes, in rollout order, fill the part of a stage's weight share that light nodes leave, so a
+ * tenth of the nodes never carries half of the weight. With equal weights no node is delayed.
  */
 export function heldByWeight(
   rollout: Rollout,
   seated: readonly Seated[]
 ): ReadonlyMap<string, number> {
-  const byRollout = waits.get(seated) ?? new Map<string, ReadonlyMap<string, number>>()
-  waits.set(seated, byRollout)
-  const held = byRollout.get(rollout.hex) ?? waitingFor(rollout, seated)
-  byRollout.set(rollout.hex, held)
-  return held
+  const byRollout = delayCache.get(seated) ?? new Map<string, ReadonlyMap<string, number>>()
+  delayCache.set(seated, byRollout)
+  const cached = byRollout.get(rollout.hex) ?? computeDelays(rollout, seated)
+  byRollout.set(rollout.hex, cached)
+  return cached
 }
 
-const waits = new WeakMap<readonly Seated[], Map<string, ReadonlyMap<string, number>>>()
+const delayCache = new WeakMap<readonly Seated[], Map<string, ReadonlyMap<string, number>>>()
 
-function waitingFor(rollout: Rollout, seated: readonly Seated[]): ReadonlyMap<string, number> {
-  const all = weightOfAll(seated)
-  const out = new Map<string, number>()
-  const heavies: Heavy[] = []
-  const lights = new Map<number, number>()
+function computeDelays(rollout: Rollout, seated: readonly Seated[]): ReadonlyMap<string, number> {
+  const total = weightOfAll(seated)
+  const delays = new Map<string, number>()
+  const heavyNodes: HeavyNode[] = []
+  const lightWeightByStage = new Map<number, number>()
   for (const { key, seat } of seated) {
     const { weight = 1 } = seat
     const u = placeOf(rollout.lottery.seed, key)
     const stage = stageOf(rollout.bands, { u, who: 0, lag: lagIn(rollout, seat) }) ?? 0
-    if (isHeavy(weight, all)) heavies.push({ hex: toHex(key), weight, u, stage })
-    else lights.set(stage, (lights.get(stage) ?? 0) + weight)
+    if (isHeavy(weight, total)) heavyNodes.push({ hex: toHex(key), weight, u, stage })
+    else lightWeightByStage.set(stage, (lightWeightByStage.get(stage) ?? 0) + weight)
   }
-  heavies.sort((a, b) => (a.u < b.u ? -1 : a.u > b.u ? 1 : a.hex < b.hex ? -1 : 1))
+  heavyNodes.sort((a, b) => (a.u < b.u ? -1 : a.u > b.u ? 1 : a.hex < b.hex ? -1 : 1))
   let load = 0
-  let waiting: readonly Heavy[] = []
+  let waiting: readonly HeavyNode[] = []
   for (const { stage, who, reachPpm } of rollout.bands.list) {
     if (who === 1) continue
-    load += lights.get(stage) ?? 0
-    const asking = [...waiting, ...heavies.filter((one) => one.stage === stage)]
-    waiting = asking.filter((one) => {
-      if ((load + one.weight) * PPM > all.weight * reachPpm) return true
-      load += one.weight
-      if (one.stage !== stage) out.set(one.hex, stage)
+    load += lightWeightByStage.get(stage) ?? 0
+    const candidates = [...waiting, ...heavyNodes.filter((node) => node.stage === stage)]
+    waiting = candidates.filter((node) => {
+      if ((load + node.weight) * PPM > total.weight * reachPpm) return true
+      load += node.weight
+      if (node.stage !== stage) delays.set(node.hex, stage)
       return false
     })
   }
-  for (const { hex } of waiting) out.set(hex, Infinity)
-  return out
+  for (const { hex } of waiting) delays.set(hex, Infinity)
+  return delays
 }

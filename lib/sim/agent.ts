@@ -10,19 +10,21 @@ import type {
 import { emptyMemory, type RolloutMemory } from '../rollout/decide/memory.ts'
 import { earlier, never, type Failure, type Fate } from './fate.ts'
 
-/** One machine of the fleet: what a real one would hold and tell its node. */
+/**
+ * A simulated machine. It carries out rollout decisions and reports the facts a real host would.
+ */
 export class Agent {
   readonly index: number
   readonly key: Bytes
   memory: RolloutMemory = emptyMemory
   running: Bytes
-  /** When it acts next, on the grid of the world; what lies in other buckets is out of date. */
+  /** The tick at which it next runs. Schedule entries at other ticks are stale. */
   nextMs = Infinity
-  /** It moves with the events of its side, and is asked at each of them. */
+  /** Whether it runs `decide` on every event in its partition. */
   follows = false
-  /** It was not asked at every event, and is told when it wakes. */
+  /** Whether it has skipped events and must catch up when it wakes. */
   sleeps = false
-  /** How often the new version was started here, and how often it failed. */
+  /** How often the new version was started, and how often it failed. */
   starts = 0
   failures = 0
   #previous: Bytes | null = null
@@ -31,13 +33,13 @@ export class Agent {
   #starting: { readonly release: Bytes; readonly atMs: number } | null = null
   #shadowing: { readonly release: Bytes; readonly atMs: number } | null = null
   #shadowed: Shadowed | null = null
-  /** When what runs is in charge again, as a control that restarts it. */
+  /** When a control's restart of its current version completes. */
   #restartMs = Infinity
   #restarted: Restarted | null = null
   #treatment: Treatment | null = null
   #quarantine: NodeFacts['quarantine'] = []
-  #fails: Failure = never
-  #oldFails: Failure = never
+  #newFailure: Failure = never
+  #oldFailure: Failure = never
   #loopedMs: number | null = null
   #untilMs = Infinity
 
@@ -47,13 +49,13 @@ export class Agent {
     this.running = running
   }
 
-  /** What the machine has done by itself until `nowMs`, and how it stands then. */
-  facts(nowMs: number, fate: Fate): NodeFacts {
-    this.#work(nowMs, fate)
-    if (this.#oldFails.atMs <= nowMs) {
-      // the keeper starts the old version again
-      if (fate.happens(this.#oldFails)) this.#loopedMs = nowMs
-      this.#oldFails = never
+  /** Advances the machine to `nowMs` and returns its state. */
+  facts(nowMs: number, model: Fate): NodeFacts {
+    this.#advance(nowMs, model)
+    if (this.#oldFailure.atMs <= nowMs) {
+      // The supervisor restarts the old version.
+      if (model.happens(this.#oldFailure)) this.#loopedMs = nowMs
+      this.#oldFailure = never
     }
     return {
       running: this.running,
@@ -65,38 +67,38 @@ export class Agent {
       shadowed: this.#shadowed,
       restarted: this.#restarted,
       health: { loopedMs: this.#loopedMs, isBad: false },
-      metrics: fate.measured(this.index, this.#treatment?.state === 'running')
+      metrics: model.measured(this.index, this.#treatment?.state === 'running')
     }
   }
 
-  /** Does what was decided, and notes when there is something to do or to ask again. */
-  follow(decision: Decision, input: Pick<DecideInput, 'nowMs'>, fate: Fate): void {
+  /** Carries out a decision and records when the next one is due. */
+  follow(decision: Decision, input: Pick<DecideInput, 'nowMs'>, model: Fate): void {
     const { nowMs } = input
     this.memory = decision.memory
     this.#untilMs = decision.untilMs ?? Infinity
     for (const { body, stage } of decision.say) {
       if (body.tag !== 'enrol' || body.enrol.arm !== 'control') continue
-      this.#oldFails = earlier(this.#oldFails, fate.oldFails(this.index, stage, nowMs))
+      this.#oldFailure = earlier(this.#oldFailure, model.oldFails(this.index, stage, nowMs))
     }
-    this.#perform(decision.act, nowMs, fate)
+    this.#perform(decision.act, nowMs, model)
   }
 
-  /** The earliest moment at which something happens here or the node wants to be asked. */
+  /** The time of the next local event or requested decision. */
   get dueMs(): number {
     return Math.min(this.#untilMs, this.#fetching?.atMs ?? Infinity, this.handsMs)
   }
 
-  /** The next start or failure; bytes that arrive wait until somebody wants them. */
+  /** The time of the next start or failure. A finished download needs no wake-up. */
   get handsMs(): number {
     const atMs = (this.#starting ?? this.#shadowing)?.atMs ?? Infinity
-    return Math.min(atMs, this.#restartMs, this.#fails.atMs, this.#oldFails.atMs)
+    return Math.min(atMs, this.#restartMs, this.#newFailure.atMs, this.#oldFailure.atMs)
   }
 
   get isBusy(): boolean {
     return this.#busyWith() !== null
   }
 
-  /** The bytes of the new release are here, or on their way. */
+  /** Whether the new release has been downloaded or is downloading. */
   get hasBytes(): boolean {
     return this.#fetching !== null || this.#staged !== null || this.starts > 0
   }
@@ -106,66 +108,66 @@ export class Agent {
     return this.#treatment?.startedMs ?? Infinity
   }
 
-  /** It had what it was to fetch before anybody looked: the bytes come whoever looks. */
+  /** Records a download that began before this agent was instantiated. */
   fetched(release: Bytes, atMs: number): void {
     this.#fetching = { release, atMs }
   }
 
-  /** It runs the new release since before anybody looked, and could go back. */
+  /** Restores an agent that already runs the new release and can roll back. */
   upgraded(release: Bytes): void {
     this.#previous = this.running
     this.running = release
     this.starts = 1
   }
 
-  #perform(act: Act, nowMs: number, fate: Fate): void {
-    switch (act.tag) {
+  #perform(action: Act, nowMs: number, model: Fate): void {
+    switch (action.tag) {
       case 'wait':
         return
       case 'fetch':
         this.#fetching ??= {
-          release: act.release,
-          atMs: nowMs + fate.fetchMs(this.index, this.starts)
+          release: action.release,
+          atMs: nowMs + model.fetchMs(this.index, this.starts)
         }
         return
       case 'shadow':
-        this.#shadowing = { release: act.release, atMs: nowMs + fate.shadowMs(this.index) }
+        this.#shadowing = { release: action.release, atMs: nowMs + model.shadowMs(this.index) }
         return
       case 'restart':
-        this.#restartMs = nowMs + fate.startMs(this.index, this.starts)
+        this.#restartMs = nowMs + model.startMs(this.index, this.starts)
         return
       case 'upgrade':
         this.#starting = {
-          release: act.release,
-          atMs: nowMs + fate.startMs(this.index, this.starts)
+          release: action.release,
+          atMs: nowMs + model.startMs(this.index, this.starts)
         }
         this.#staged = null
         this.starts++
         return
       case 'undo':
-        if (act.atMs > nowMs) return
-        this.#takeBack()
+        if (action.atMs > nowMs) return
+        this.#rollBack()
         this.#treatment = null
-        // the next look comes at once: there is an act behind this one
+        // Decide again immediately, as another action may follow.
         this.#untilMs = nowMs
     }
   }
 
-  #work(nowMs: number, fate: Fate): void {
+  #advance(nowMs: number, model: Fate): void {
     if (this.#fetching !== null && this.#fetching.atMs <= nowMs) {
       this.#staged = this.#fetching.release
       this.#fetching = null
     }
     if (this.#shadowing !== null && this.#shadowing.atMs <= nowMs) {
-      this.#endShadow(this.#shadowing.release, fate.shadow(this.index))
+      this.#endShadow(this.#shadowing.release, model.shadow(this.index))
     }
-    if (this.#restartMs <= nowMs) this.#restart(nowMs, fate)
+    if (this.#restartMs <= nowMs) this.#restart(nowMs, model)
     if (this.#starting !== null && this.#starting.atMs <= nowMs) {
-      this.#switch(this.#starting.release, nowMs, fate)
+      this.#switch(this.#starting.release, nowMs, model)
     }
-    if (this.#fails.atMs > nowMs) return
-    if (fate.happens(this.#fails)) this.#fail(nowMs)
-    else this.#fails = never
+    if (this.#newFailure.atMs > nowMs) return
+    if (model.happens(this.#newFailure)) this.#fail(nowMs)
+    else this.#newFailure = never
   }
 
   #busyWith(): Bytes | null {
@@ -173,31 +175,31 @@ export class Agent {
     return (this.#starting ?? this.#shadowing)?.release ?? null
   }
 
-  /** The old version is in charge again, and may fail for that. */
-  #restart(nowMs: number, fate: Fate): void {
+  /** Completes a restart of the old version, which may itself cause a failure. */
+  #restart(nowMs: number, model: Fate): void {
     this.#restartMs = Infinity
     this.#restarted = { atMs: nowMs, state: 'running', cause: 'none' }
-    const stage = this.#controlOf()
-    const fails = fate.restartFails(this.index, stage, nowMs)
-    const later = { ...fails, atMs: Math.max(fails.atMs, nowMs + 1) }
-    this.#oldFails = earlier(this.#oldFails, later)
+    const stage = this.#controlStage()
+    const failure = model.restartFails(this.index, stage, nowMs)
+    const later = { ...failure, atMs: Math.max(failure.atMs, nowMs + 1) }
+    this.#oldFailure = earlier(this.#oldFailure, later)
   }
 
   /** The newest stage in which it is a control. */
-  #controlOf(): number {
-    const mine = Object.values(this.memory.runs).flatMap((run) => run.mine)
-    return mine.findLast(({ arm }) => arm === 'control')?.stage ?? 0
+  #controlStage(): number {
+    const enrolments = Object.values(this.memory.runs).flatMap((run) => run.mine)
+    return enrolments.findLast(({ arm }) => arm === 'control')?.stage ?? 0
   }
 
-  #switch(release: Bytes, nowMs: number, fate: Fate): void {
-    const held = this.#treatment
-    const tries = held !== null && equal(held.release, release) ? held.tries : 0
+  #switch(release: Bytes, nowMs: number, model: Fate): void {
+    const current = this.#treatment
+    const tries = current !== null && equal(current.release, release) ? current.tries : 0
     const run = this.memory.runs[toHex(release)]
     const stage = run?.mine.findLast(({ arm }) => arm === 'treated')?.stage ?? 0
     this.#starting = null
     this.#previous = this.running
     this.running = release
-    this.#oldFails = never
+    this.#oldFailure = never
     this.#treatment = {
       release,
       resume: run?.resume ?? 0,
@@ -206,36 +208,36 @@ export class Agent {
       cause: 'none',
       tries
     }
-    this.#fails = fate.newFails(this.index, { stage, tries, nowMs })
+    this.#newFailure = model.newFails(this.index, { stage, tries, nowMs })
   }
 
-  /** A shadow that fails keeps its own node from the release, and tells the others. */
+  /** Records a shadow's result. A failure quarantines the release on this node. */
   #endShadow(release: Bytes, result: Shadowed['result']): void {
     const resume = this.memory.runs[toHex(release)]?.resume ?? 0
     this.#shadowing = null
     this.#shadowed = { release, resume, result, cause: result === 'fail' ? 'crash-loop' : 'none' }
-    if (result === 'fail') this.#avoid(release)
+    if (result === 'fail') this.#addToQuarantine(release)
   }
 
-  #avoid(release: Bytes): void {
-    if (this.#quarantine.some((one) => equal(one.release, release))) return
+  #addToQuarantine(release: Bytes): void {
+    if (this.#quarantine.some((entry) => equal(entry.release, release))) return
     this.#quarantine = [...this.#quarantine, { release, why: 'own', retryAtMs: null }]
   }
 
-  /** An own failure is taken back at once, whatever the fleet says. */
+  /** A local failure rolls back immediately, regardless of the fleet's verdict. */
   #fail(nowMs: number): void {
     const treatment = this.#treatment
-    this.#fails = never
+    this.#newFailure = never
     if (treatment === null || treatment.startedMs > nowMs) return
     const { release, tries } = treatment
     this.failures++
-    this.#takeBack()
+    this.#rollBack()
     this.#treatment = { ...treatment, state: 'failed', cause: 'crash-loop', tries: tries + 1 }
-    this.#avoid(release)
+    this.#addToQuarantine(release)
   }
 
-  #takeBack(): void {
-    this.#fails = never
+  #rollBack(): void {
+    this.#newFailure = never
     if (this.#previous === null) return
     this.running = this.#previous
     this.#previous = null

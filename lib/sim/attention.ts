@@ -21,24 +21,26 @@ import type { Agent } from './agent.ts'
 import { tierOf, type Fleet } from './fleet.ts'
 
 type Run = RolloutMemory['runs'][string]
-type Mine = Run['mine'][number]
+type Enrolment = Run['mine'][number]
 
 /**
- * Whom to ask when. A decision of a node that neither moves nor speaks changes nothing but its own
- * memory, and that goes where the watcher's goes; so only those are asked who take their turn,
- * report, vote or are counted in this hour, and the others are told when they wake. The draws are
- * those of `crowd`; that nothing is lost by it is a test, which asks everybody and compares.
+ * Selects the nodes that need to run `decide`. A node that neither acts nor reports only updates
+ * its memory, which can be copied from the watcher later. So only nodes that upgrade, report, vote
+ * or are in this hour's census are woken, using the same draws as real nodes. A test checks that
+ * waking every node gives the same result.
  */
 export class Attention {
   readonly #rollout: Rollout
   readonly #network: Bytes
   readonly #fleet: Fleet
-  /** By index of the node: the stage it moves in (0: the end of the rollout), and its vote. */
+  /**
+   * By node index: the stage in which it upgrades (0: on completion). The arrays below are flags.
+   */
   readonly #stages: Uint8Array
   readonly #votes: Uint8Array
   readonly #controls: Uint8Array
-  readonly #counted: Uint8Array
-  /** Those who may vote: they follow everything. */
+  readonly #inCensus: Uint8Array
+  /** Nodes drawn to sign verdicts. They follow every event. */
   readonly voters: readonly number[]
 
   constructor(
@@ -54,51 +56,51 @@ export class Attention {
     this.#stages = new Uint8Array(size)
     this.#votes = new Uint8Array(size)
     this.#controls = new Uint8Array(size)
-    this.#counted = new Uint8Array(size)
-    const line = verdictLine(bands.nodes)
+    this.#inCensus = new Uint8Array(size)
+    const cutoff = verdictLine(bands.nodes)
     const voters: number[] = []
     const isFlat = tiers[1] + tiers[2] === 0
     const lagOf = (key: Bytes) => lagIn(rollout, { lag: tierOf(toHex(key), tiers) })
-    const placeOfKey = placesOf(lottery.seed)
+    const positionOf = placesOf(lottery.seed)
     for (let i = 0; i < size; i++) {
       const key = fleet.key(i)
-      const u = placeOfKey(key)
+      const u = positionOf(key)
       this.#stages[i] = stageOf(bands, { u, who: 0, lag: isFlat ? 0 : lagOf(key) }) ?? 0
     }
     const rankOf = verdictRanks(lottery)
     for (let i = 0; i < size; i++) {
-      if (rankOf(fleet.key(i)) >= line) continue
+      if (rankOf(fleet.key(i)) >= cutoff) continue
       this.#votes[i] = 1
       voters.push(i)
     }
     this.voters = voters
   }
 
-  /** A stage has opened: who moves in it, and who was drawn to report as control of it. */
+  /** Opens a stage and returns its treated nodes and reporting controls. */
   open(stage: number): readonly number[] {
     const { lottery, bands } = this.#rollout
-    const line = bands.list[stage - 1]?.lineMoreC ?? 0n
+    const cutoff = bands.list[stage - 1]?.lineMoreC ?? 0n
     const rankOf = reporterRanks(lottery, stage)
-    const out: number[] = []
+    const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
       const own = this.#stages[i] ?? 0
       const isLater = own === 0 || own > stage
-      const drawn = isLater && rankOf(this.#fleet.key(i)) < line
+      const drawn = isLater && rankOf(this.#fleet.key(i)) < cutoff
       this.#controls[i] = drawn ? 1 : 0
-      if (drawn || own === stage) out.push(i)
+      if (drawn || own === stage) nodes.push(i)
     }
-    return out
+    return nodes
   }
 
-  /** Who may try it in a shadow first: those of stage 1, and after how many `settle` (S115). */
+  /** The stage 1 nodes that may run a shadow, each with its delay in settle periods (S115). */
   shadowers(): readonly { readonly index: number; readonly ticks: number }[] {
-    const out: { readonly index: number; readonly ticks: number }[] = []
+    const nodes: { readonly index: number; readonly ticks: number }[] = []
     for (let index = 0; index < this.#fleet.size; index++) {
       if (this.#stages[index] !== 1) continue
       const u = placeOf(this.#rollout.lottery.seed, this.#fleet.key(index))
-      out.push({ index, ticks: shadowTicks(this.#rollout, u) })
+      nodes.push({ index, ticks: shadowTicks(this.#rollout, u) })
     }
-    return out
+    return nodes
   }
 
   /** When a node switches, or enrols as control, in a stage that started at `startMs`. */
@@ -108,101 +110,100 @@ export class Attention {
     return startMs + jitterMs({ lottery, stage, nodeKey: this.#fleet.key(index) }, windowMs)
   }
 
-  /** Who has not moved although all stages are over: the hold-back. */
+  /** The hold-back: nodes that have not upgraded after the last stage. */
   rest(): readonly number[] {
-    const out: number[] = []
-    for (let i = 0; i < this.#fleet.size; i++) if (!this.#fleet.hasStarted(i)) out.push(i)
-    return out
+    const nodes: number[] = []
+    for (let i = 0; i < this.#fleet.size; i++) if (!this.#fleet.hasStarted(i)) nodes.push(i)
+    return nodes
   }
 
-  /** An hour has begun: who was drawn for its census, and perhaps a few more. */
+  /** Starts a census interval and returns the nodes drawn for it, possibly with a few extra. */
   hour(interval: number): readonly number[] {
     const salt = censusSalt(this.#network, this.#rollout.id, interval)
     const isDrawn = ticketsBelow(salt, censusLine(censusMax, this.#rollout.bands.nodes))
-    const out: number[] = []
+    const nodes: number[] = []
     for (let i = 0; i < this.#fleet.size; i++) {
       const isCounted = isDrawn(this.#fleet.key(i))
-      this.#counted[i] = isCounted ? 1 : 0
-      if (isCounted) out.push(i)
+      this.#inCensus[i] = isCounted ? 1 : 0
+      if (isCounted) nodes.push(i)
     }
-    return out
+    return nodes
   }
 
   isCounted(index: number): boolean {
-    return this.#counted[index] === 1
+    return this.#inCensus[index] === 1
   }
 
-  /** Drawn to say how the rollout stands. */
   isVoter(index: number): boolean {
     return this.#votes[index] === 1
   }
 
-  /** It has switched, and has nothing to say of it: only its machine goes on. */
+  /** Whether the node has upgraded and has nothing left to report. */
   isQuiet(agent: Agent): boolean {
     const { index, starts } = agent
-    if (starts === 0 || this.#votes[index] === 1 || this.#counted[index] === 1) return false
-    const mine = this.#mine(agent)
-    return mine.length > 0 && mine.every(({ over, reserve }) => over && reserve !== true)
+    if (starts === 0 || this.#votes[index] === 1 || this.#inCensus[index] === 1) return false
+    const enrolments = this.#enrolments(agent)
+    return enrolments.length > 0 && enrolments.every(({ over, reserve }) => over && reserve !== true)
   }
 
-  /** Whether this node follows every event itself. */
+  /** Whether the node must run `decide` on every event. */
   isAwake(agent: Agent, run: Run, nowMs: number): boolean {
     const { index, starts, failures } = agent
     if (this.#votes[index] === 1) return true
     const { census } = agent.memory
-    const isToldHour = census !== null && census.said && census.interval * HOUR + HOUR > nowMs
-    if (this.#counted[index] === 1 && !isToldHour) return true
-    const mine = this.#mine(agent)
-    // a hold may call it up
-    if (mine.some((one) => one.reserve === true && !one.speaks && one.stage === run.stage)) {
+    const hasReported = census !== null && census.said && census.interval * HOUR + HOUR > nowMs
+    if (this.#inCensus[index] === 1 && !hasReported) return true
+    const enrolments = this.#enrolments(agent)
+    // A hold may request a report from this reserve node.
+    if (enrolments.some((entry) => entry.reserve === true && !entry.speaks && entry.stage === run.stage)) {
       return true
     }
-    if (mine.some(isToRestart)) return true
-    // one that failed may be granted one retry, and waits for it
-    if (starts > 0) return agent.isBusy || (failures > 0 && mine.some(({ over }) => !over))
+    if (enrolments.some(needsRestart)) return true
+    // A node that failed may be waiting for its one retry.
+    if (starts > 0) return agent.isBusy || (failures > 0 && enrolments.some(({ over }) => !over))
     const stage = this.#stages[index] ?? 0
     if (run.phase === 'shadow') return agent.isBusy || stage === 1
     if (run.stage < 1) return false
     if (stage > 0 && stage <= run.stage) return true
-    return this.#controls[index] === 1 && !mine.some((one) => one.stage === run.stage)
+    return this.#controls[index] === 1 && !enrolments.some((entry) => entry.stage === run.stage)
   }
 
-  /** When a node that does not follow the events has something to do of its own. */
+  /** When a sleeping node next has work of its own. */
   sleepsUntilMs(agent: Agent, run: Run): number {
     const { policy, id } = this.#rollout
     const { checkpointsMs } = policy.gate
     let untilMs = agent.handsMs
-    for (const mine of this.#mine(agent)) {
-      if (mine.over || isToRestart(mine)) continue
-      const sinceMs = mine.arm === 'treated' ? agent.startedMs : (mine.sinceMs ?? mine.enrolMs)
-      untilMs = Math.min(untilMs, sinceMs + (checkpointsMs[mine.seq] ?? Infinity))
+    for (const enrolment of this.#enrolments(agent)) {
+      if (enrolment.over || needsRestart(enrolment)) continue
+      const sinceMs = enrolment.arm === 'treated' ? agent.startedMs : (enrolment.sinceMs ?? enrolment.enrolMs)
+      untilMs = Math.min(untilMs, sinceMs + (checkpointsMs[enrolment.seq] ?? Infinity))
     }
     if (agent.hasBytes) return untilMs
     return Math.min(untilMs, run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
   }
 
-  #mine({ memory }: Agent): readonly Mine[] {
+  #enrolments({ memory }: Agent): readonly Enrolment[] {
     return memory.runs[this.#rollout.hex]?.mine ?? []
   }
 }
 
-/** A control that is still to start anew what it runs. */
-function isToRestart({ restarts, sinceMs, over }: Mine): boolean {
+/** Whether a control has yet to restart its current version. */
+function needsRestart({ restarts, sinceMs, over }: Enrolment): boolean {
   return restarts === true && sinceMs === undefined && !over
 }
 
-/** What the fleet went through while a node slept, and what is its own. */
+/** The memory of a waking node: the watcher's rollout progress plus the node's own fields. */
 export function caughtUp(agent: Agent, watcher: Agent, hex: string): Agent['memory'] {
   const { memory } = agent
-  const seen = watcher.memory.runs[hex]
-  if (seen === undefined) return memory
+  const observed = watcher.memory.runs[hex]
+  if (observed === undefined) return memory
   const own = memory.runs[hex]
   const { mine, failedMs, failedTries } = own ?? { mine: [], failedMs: null, failedTries: 0 }
-  const told = own?.toldShadow === true ? { toldShadow: true } : {}
-  // who has nothing of its own to tell shares what all have seen
+  const shadowFlag = own?.toldShadow === true ? { toldShadow: true } : {}
+  // A node with no state of its own can share the watcher's object.
   const isPlain = mine.length === 0 && failedTries === 0 && own?.toldShadow !== true
-  const isShared = isPlain && seen.mine.length === 0 && seen.failedTries === 0
-  if (isShared && own === seen) return memory
-  const run: Run = isShared ? seen : { ...seen, mine, failedMs, failedTries, ...told }
+  const isShared = isPlain && observed.mine.length === 0 && observed.failedTries === 0
+  if (isShared && own === observed) return memory
+  const run: Run = isShared ? observed : { ...observed, mine, failedMs, failedTries, ...shadowFlag }
   return { ...memory, runs: { ...memory.runs, [hex]: run } }
 }

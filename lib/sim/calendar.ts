@@ -2,54 +2,54 @@ import type { Agent } from './agent.ts'
 import { SimClock } from './clock.ts'
 import { simEpochMs } from './network.ts'
 
-/** What is due at one tick: machines that asked for it, and others whose turn it is. */
+/** The work of one tick: agents that requested it, and indices of nodes whose turn has come. */
 export interface Due {
   readonly agents: Agent[]
   readonly turns: number[]
-  /** Whose place is reached for a shadow, if those are still looked for. */
+  /** Nodes due to run a shadow, if the shadow phase is still on. */
   readonly shadows: number[]
 }
 
 /**
- * What is due when. Time passes in ticks, counted from the release; those at which nothing is due
- * are skipped, so that a quiet month costs as little as a quiet minute.
+ * Schedules work in ticks counted from the release. Empty ticks are skipped, so idle simulated time
+ * costs nothing.
  */
 export class Calendar {
   readonly tickMs: number
-  readonly #happen: (due: Due, nowMs: number) => void
+  readonly #onTick: (work: Due, nowMs: number) => void
   readonly #clock = new SimClock(simEpochMs)
   readonly #ticks = new Map<number, Due>()
 
-  constructor(tickMs: number, happen: (due: Due, nowMs: number) => void) {
+  constructor(tickMs: number, onTick: (work: Due, nowMs: number) => void) {
     this.tickMs = tickMs
-    this.#happen = happen
+    this.#onTick = onTick
   }
 
   get nowMs(): number {
     return this.#clock.wallMs()
   }
 
-  /** Goes to the next tick at which something is due; false if there is none up to `limitMs`. */
+  /** Runs the next tick that has work. Returns false if there is none up to `limitMs`. */
   step(limitMs: number): boolean {
     return this.#clock.step(limitMs)
   }
 
-  /** The tick at which what is to be at `atMs` happens: the same, or the next one. */
+  /** Rounds a time up to a tick. */
   tickAt(atMs: number): number {
     return simEpochMs + Math.ceil((atMs - simEpochMs) / this.tickMs) * this.tickMs
   }
 
-  /** What is due at the tick of `atMs`, to be added to. */
+  /** Schedules the tick for `atMs` and returns its work lists, for the caller to add to. */
   at(atMs: number): Due {
     const tick = this.tickAt(atMs)
-    const held = this.#ticks.get(tick)
-    if (held !== undefined) return held
-    const due: Due = { agents: [], turns: [], shadows: [] }
-    this.#ticks.set(tick, due)
+    const existing = this.#ticks.get(tick)
+    if (existing !== undefined) return existing
+    const work: Due = { agents: [], turns: [], shadows: [] }
+    this.#ticks.set(tick, work)
     this.#clock.after(tick - this.#clock.wallMs(), () => {
       this.#ticks.delete(tick)
-      this.#happen(due, tick)
+      this.#onTick(work, tick)
     })
-    return due
+    return work
   }
 }

@@ -3,12 +3,12 @@ import type { Clock } from '../base/ports.ts'
 
 interface Event {
   readonly atMs: number
-  /** Of events at one moment the one asked for first comes first. */
+  /** Events with the same time run in the order they were scheduled. */
   readonly order: number
   fn: (() => void) | null
 }
 
-/** A clock that stands still between events: time is what the next event says it is. */
+/** A virtual clock that jumps from one scheduled event to the next. */
 export class SimClock implements Clock {
   readonly #startMs: number
   readonly #heap: Event[] = []
@@ -29,7 +29,7 @@ export class SimClock implements Clock {
   }
 
   after(delayMs: number, fn: () => void): () => void {
-    assert(delayMs >= 0, 'no event lies in the past')
+    assert(delayMs >= 0, 'the delay is not negative')
     const event: Event = { atMs: this.#nowMs + delayMs, order: this.#count++, fn }
     this.#push(event)
     return () => {
@@ -37,7 +37,7 @@ export class SimClock implements Clock {
     }
   }
 
-  /** Goes to the next event and lets it happen; false if there is none up to `limitMs`. */
+  /** Runs the next event. Returns false if there is none up to `limitMs`. */
   step(limitMs: number): boolean {
     for (let next = this.#heap[0]; next !== undefined; next = this.#heap[0]) {
       if (next.fn !== null && next.atMs > limitMs) break
@@ -52,34 +52,34 @@ export class SimClock implements Clock {
 
   #push(event: Event): void {
     const heap = this.#heap
-    let at = heap.length
+    let index = heap.length
     heap.push(event)
-    while (at > 0) {
-      const parent = (at - 1) >> 1
-      const above = heap[parent]
-      if (above === undefined || !isBefore(event, above)) break
-      heap[at] = above
-      at = parent
+    while (index > 0) {
+      const parent = (index - 1) >> 1
+      const parentEvent = heap[parent]
+      if (parentEvent === undefined || !isBefore(event, parentEvent)) break
+      heap[index] = parentEvent
+      index = parent
     }
-    heap[at] = event
+    heap[index] = event
   }
 
   #pop(): void {
     const heap = this.#heap
     const last = heap.pop()
     if (last === undefined || heap.length === 0) return
-    let at = 0
+    let index = 0
     for (;;) {
-      const left = heap[2 * at + 1]
-      const right = heap[2 * at + 2]
+      const left = heap[2 * index + 1]
+      const right = heap[2 * index + 2]
       if (left === undefined) break
       const isRight = right !== undefined && isBefore(right, left)
-      const least = isRight ? right : left
-      if (!isBefore(least, last)) break
-      heap[at] = least
-      at = 2 * at + (isRight ? 2 : 1)
+      const child = isRight ? right : left
+      if (!isBefore(child, last)) break
+      heap[index] = child
+      index = 2 * index + (isRight ? 2 : 1)
     }
-    heap[at] = last
+    heap[index] = last
   }
 }
 

@@ -1,11 +1,11 @@
 import type { Bytes } from '../base/bytes.ts'
 import type { Dice } from '../base/ports.ts'
 
-const whole = 4_294_967_296
+const uint32Range = 4_294_967_296
 
 /**
- * Dice that fall the same way for the same seed on every machine: four 32-bit words, integer
- * operations only. They guard nothing; a real node takes its dice from the machine.
+ * A seeded generator with 128 bits of state. It uses only integer operations, so the sequence is
+ * the same on every machine. Not cryptographically secure; for simulation only.
  */
 export class SimDice implements Dice {
   #a: number
@@ -13,24 +13,24 @@ export class SimDice implements Dice {
   #c: number
   #count = 1
 
-  /** `seed` is a whole number from 0 to 2³² − 1. */
+  /** `seed` is an integer from 0 to 2³² − 1. */
   constructor(seed: number) {
     this.#a = mix(seed ^ 0x9e3779b9)
     this.#b = mix(seed ^ 0x243f6a88)
     this.#c = mix(seed ^ 0xb7e15162)
-    for (let i = 0; i < 12; i++) this.#word()
+    for (let i = 0; i < 12; i++) this.#nextUint32()
   }
 
   next(): number {
-    return this.#word() / whole
+    return this.#nextUint32() / uint32Range
   }
 
   fill(bytes: Bytes): Bytes {
-    for (let i = 0; i < bytes.byteLength; i++) bytes[i] = this.#word() >>> 24
+    for (let i = 0; i < bytes.byteLength; i++) bytes[i] = this.#nextUint32() >>> 24
     return bytes
   }
 
-  #word(): number {
+  #nextUint32(): number {
     const out = (this.#a + this.#b + this.#count++) | 0
     this.#a = this.#b ^ (this.#b >>> 9)
     this.#b = (this.#c + (this.#c << 3)) | 0
@@ -39,7 +39,7 @@ export class SimDice implements Dice {
   }
 }
 
-/** What is drawn for a node. Each has draws of its own, so one more draw changes no other. */
+/** Independent random streams, so that adding a draw for one purpose changes no other. */
 export const draws = {
   fetch: 1,
   start: 2,
@@ -60,18 +60,18 @@ export const draws = {
 } as const
 
 /**
- * A draw in [0, 1) for one node, purpose and round: a hash and no sequence, so that a node's fate
- * does not depend on who was asked before it.
+ * A number in [0, 1) for one node, purpose and round. It is a hash, so the result does not depend
+ * on the order in which nodes are evaluated.
  */
 export function chance(seed: number, node: number, purpose: number, round: number): number {
   let word = mix(seed ^ 0x5bd1e995)
   word = mix(word ^ node)
   word = mix(word ^ Math.imul(purpose, 0x27d4eb2f))
   word = mix(word ^ Math.imul(round + 1, 0x165667b1))
-  return word / whole
+  return word / uint32Range
 }
 
-/** Every bit of the word depends on every bit it had. */
+/** A 32-bit mixer: every output bit depends on every input bit. */
 function mix(value: number): number {
   let word = (value + 0x6d2b79f5) | 0
   word = Math.imul(word ^ (word >>> 16), 0x85ebca6b)

@@ -7,29 +7,29 @@ import { metricsOf } from '../rollout/plan/extras.ts'
 import { chance, draws } from './dice.ts'
 import type { ShadowFate } from './options.ts'
 
-/** What the new release does to the nodes that run it; `times` multiplies the failure rate. */
+/** The effect of the new release on the nodes that run it. */
 export type Effect =
   | { readonly tag: 'none' }
-  /** Where a group is named, only its machines are struck. */
+  /** Multiplies the failure rate by `times`, only in `group` if one is given. */
   | { readonly tag: 'crash'; readonly times: number; readonly group?: number }
-  /** It answers so many per cent later, and fails no more often. */
+  /** Raises latency by `percent` without changing the failure rate. */
   | { readonly tag: 'latency'; readonly percent: number }
-  /** Nothing is wrong with it: whatever is started fails more often, by so many ppm. */
+  /** The release is healthy, but starting either version adds `addPpm` to the failure rate. */
   | { readonly tag: 'restart'; readonly addPpm: number }
 
-/** Machines are of eight groups, by a draw: their label `group` says which, from 1 on. */
-const groups = 8
+/** Machines are randomly assigned a `group` label from 1 to 8. */
+const groupCount = 8
 
 function groupOf(seed: number, node: number): number {
-  return 1 + Math.floor(groups * chance(seed, node, draws.group, 0))
+  return 1 + Math.floor(groupCount * chance(seed, node, draws.group, 0))
 }
 
-/** What a machine is called, for a plan that divides the fleet by labels. */
+/** A machine's labels, for plans that stratify by label. */
 export function labelsOf(seed: number, node: number): Readonly<Record<string, string>> {
   return { group: String(groupOf(seed, node)) }
 }
 
-/** A failure to come: when, and in which bake of which stage. */
+/** A scheduled failure: its time, its stage, and the bake of that stage it falls in. */
 export interface Failure {
   readonly atMs: number
   readonly stage: number
@@ -42,96 +42,95 @@ export function earlier(a: Failure, b: Failure): Failure {
   return b.atMs < a.atMs ? b : a
 }
 
-/** Four even draws have a deviation of 0.58: five buckets are ten per cent. */
+/** Scales a sum of four uniform draws (deviation 0.58) to five buckets, or ten per cent. */
 const noiseBuckets = 8.7
 
-/** A stage that is held is watched for as many further bakes before it stalls. */
+/** Bakes simulated for a held stage before it stalls. */
 const bakesMax = 4
 
 /**
- * Who fails and when. In each bake of its stage a node fails with the base rate, on new nodes times
- * the effect, at an even age within the window that the bake waits for. A stage that is held bakes
- * on, and fails on; the old version fails anew in each stage a node is control of. All by hash of
- * the seed.
+ * Determines from the seed which nodes fail and when. In each bake a node fails at the base rate,
+ * adjusted by the effect if it runs the new version, at a uniform time within the observed window.
+ * Failures continue while a stage is held, and a control gets a new draw in each stage.
  */
 export class Fate {
   readonly #seed: number
   readonly #rollout: Rollout
-  readonly #old: number
-  readonly #fresh: number
-  /** What a start alone adds, of either version. */
-  readonly #added: number
+  readonly #baseRate: number
+  readonly #newRate: number
+  /** The failure rate added by starting either version. */
+  readonly #restartRate: number
   readonly #group: number | null
-  readonly #metrics: number
-  readonly #slower: number
-  readonly #isStill: (stage: number) => boolean
+  readonly #metricCount: number
+  readonly #latencyBuckets: number
+  readonly #isCurrentStage: (stage: number) => boolean
   readonly #shadows: ShadowFate | null
 
   constructor(
     seed: number,
     rollout: Rollout,
-    how: {
+    options: {
       readonly basePpm: number
       readonly effect: Effect
       readonly shadows?: ShadowFate | null
-      /** Whether a stage is the one that bakes or holds now. */
+      /** Whether the stage is currently baking or held. */
       readonly isStill: (stage: number) => boolean
     }
   ) {
     this.#seed = seed
     this.#rollout = rollout
-    this.#old = how.basePpm / PPM
-    this.#added = how.effect.tag === 'restart' ? how.effect.addPpm / PPM : 0
-    const times = how.effect.tag === 'crash' ? how.effect.times : 1
-    this.#fresh = Math.min(1, this.#old * times + this.#added)
-    this.#group = how.effect.tag === 'crash' ? (how.effect.group ?? null) : null
-    this.#isStill = how.isStill
-    this.#shadows = how.shadows ?? null
-    this.#metrics = metricsOf(rollout.policy)?.length ?? 0
-    const { effect } = how
-    this.#slower = effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
+    this.#baseRate = options.basePpm / PPM
+    this.#restartRate = options.effect.tag === 'restart' ? options.effect.addPpm / PPM : 0
+    const times = options.effect.tag === 'crash' ? options.effect.times : 1
+    this.#newRate = Math.min(1, this.#baseRate * times + this.#restartRate)
+    this.#group = options.effect.tag === 'crash' ? (options.effect.group ?? null) : null
+    this.#isCurrentStage = options.isStill
+    this.#shadows = options.shadows ?? null
+    this.#metricCount = metricsOf(rollout.policy)?.length ?? 0
+    const { effect } = options
+    this.#latencyBuckets = effect.tag === 'latency' ? marginBuckets(Math.round(effect.percent * 10)) : 0
   }
 
-  /** When the new version fails here. Each try is drawn anew. */
+  /** When the new version fails on a node. Each attempt is drawn independently. */
   newFails(
     node: number,
     { stage, tries, nowMs }: { readonly stage: number; readonly tries: number; nowMs: number }
   ): Failure {
-    // what does not even start in a shadow does not start in earnest
+    // A release that fails in the node's shadow also fails its real start.
     if (this.shadow(node) === 'fail') return { atMs: nowMs, stage, bake: 0 }
-    const isStruck = this.#group === null || this.#group === groupOf(this.#seed, node)
-    const rate = isStruck ? this.#fresh : this.#old
-    return this.#fails(node, rate, { stage, nowMs, which: draws.fails, round: tries })
+    const isAffected = this.#group === null || this.#group === groupOf(this.#seed, node)
+    const rate = isAffected ? this.#newRate : this.#baseRate
+    return this.#drawFailure(node, rate, { stage, nowMs, which: draws.fails, round: tries })
   }
 
   /** When the old version fails on a control that enrols now. */
   oldFails(node: number, stage: number, nowMs: number): Failure {
-    return this.#fails(node, this.#old, { stage, nowMs, which: draws.old, round: stage })
+    return this.#drawFailure(node, this.#baseRate, { stage, nowMs, which: draws.old, round: stage })
   }
 
-  /** When the old version fails for having been started anew on a control. */
+  /** When the old version fails as a result of a control's restart. */
   restartFails(node: number, stage: number, nowMs: number): Failure {
-    return this.#fails(node, this.#added, { stage, nowMs, which: draws.restart, round: stage })
+    return this.#drawFailure(node, this.#restartRate, { stage, nowMs, which: draws.restart, round: stage })
   }
 
-  /** A failure of a further bake comes to pass only where there is one. */
+  /** A failure drawn for a later bake happens only if its stage is still current. */
   happens({ stage, bake, atMs }: Failure): boolean {
-    return atMs < Infinity && (bake === 0 || this.#isStill(stage))
+    return atMs < Infinity && (bake === 0 || this.#isCurrentStage(stage))
   }
 
-  /** What the metrics of the policy say here; the first is the one that an effect slows. */
+  /** A node's readings of the policy's metrics. A latency effect applies to the first. */
   measured(node: number, isNew: boolean): Measured | null {
-    if (this.#metrics === 0) return null
-    // a node differs from itself by some ten per cent from one hour to the next
-    const buckets = Array.from({ length: this.#metrics }, (_, metric) => {
+    if (this.#metricCount === 0) return null
+    // A node's readings vary by about ten per cent from hour to hour.
+    const buckets = Array.from({ length: this.#metricCount }, (_, metric) => {
       let noise = -2
       for (let i = 0; i < 4; i++) noise += chance(this.#seed, node, draws.noise, 4 * metric + i)
-      return Math.round(noise * noiseBuckets) + (isNew && metric === 0 ? this.#slower : 0)
+      return Math.round(noise * noiseBuckets) + (isNew && metric === 0 ? this.#latencyBuckets : 0)
     })
-    return { before: (1 << this.#metrics) - 1, buckets }
+    return { before: (1 << this.#metricCount) - 1, buckets }
   }
 
-  /** How a shadow of the new version ends here. */
+  /** The result of running the new version in a shadow on a node. */
   shadow(node: number): 'ok' | 'fail' | 'unable' {
     if (this.#shadows === null) return 'ok'
     const { sharePpm, how } = this.#shadows
@@ -139,12 +138,12 @@ export class Fate {
     return how === 'failed' ? 'fail' : 'unable'
   }
 
-  /** A shadow is started like a version, and watched for the time that the plan grants it. */
+  /** A shadow takes the startup time plus the plan's observation time. */
   shadowMs(node: number): number {
     return this.startMs(node, 0) + this.#rollout.policy.time.shadowMs
   }
 
-  /** The bytes come in one to sixty seconds, whenever they are asked for. */
+  /** A download takes one to sixty seconds. */
   fetchMs(node: number, starts: number): number {
     return 1_000 + 59_000 * chance(this.#seed, node, draws.fetch, starts)
   }
@@ -154,17 +153,17 @@ export class Fate {
     return 2_000 + 18_000 * chance(this.#seed, node, draws.start, starts)
   }
 
-  #fails(
+  #drawFailure(
     node: number,
     rate: number,
-    it: {
+    params: {
       readonly stage: number
       readonly nowMs: number
       readonly which: number
       readonly round: number
     }
   ): Failure {
-    const { stage, nowMs, which, round } = it
+    const { stage, nowMs, which, round } = params
     const { bands } = this.#rollout
     const band = bands.list[stage - 1]
     const isOnce = bands.small || band === undefined

@@ -8,15 +8,15 @@ import type { SimNetwork } from './network.ts'
 import type { Headcount } from './story.ts'
 
 /**
- * The machines of a fleet. A machine is made when something happens on it, and put away when
- * nothing more will: a million of them are 32 bytes of key and one of history each.
+ * The simulated machines. An agent is instantiated when first needed and freed when it is done, so
+ * an idle machine costs only a 32-byte key and one byte of state.
  */
 export class Fleet {
   readonly size: number
   readonly #keys: Bytes
   readonly #network: SimNetwork
   readonly #agents = new Map<number, Agent>()
-  /** Put away, running the new release. */
+  /** Flags the machines that run the new release and whose agents were freed. */
   readonly #upgraded: Uint8Array
   #exposed = 0
   #failed = 0
@@ -27,7 +27,7 @@ export class Fleet {
     this.#network = network
     this.#keys = alloc(32 * size)
     this.#upgraded = new Uint8Array(size)
-    const keyAt = keysOf(salt)
+    const keyAt = keyGenerator(salt)
     for (let i = 0; i < size; i++) keyAt(i, this.key(i))
   }
 
@@ -35,10 +35,10 @@ export class Fleet {
     return this.#keys.subarray(32 * index, 32 * index + 32)
   }
 
-  /** The machine, made if need be; `isNew` says whether somebody has to tell it what it missed. */
+  /** Gets or creates an agent. If `isNew`, the caller must bring it up to date. */
   agent(index: number): { readonly agent: Agent; readonly isNew: boolean } {
-    const held = this.#agents.get(index)
-    if (held !== undefined) return { agent: held, isNew: false }
+    const existing = this.#agents.get(index)
+    if (existing !== undefined) return { agent: existing, isNew: false }
     const { old, release } = this.#network
     const agent = new Agent(index, this.key(index), old)
     if (this.#upgraded[index] === 1) agent.upgraded(release)
@@ -47,36 +47,36 @@ export class Fleet {
     return { agent, isNew: true }
   }
 
-  /** Puts a machine away that runs the new release and has nothing more to do or say. */
+  /** Frees an agent that runs the new release and has nothing left to do or report. */
   putAway(agent: Agent): void {
     this.#agents.delete(agent.index)
     this.#upgraded[agent.index] = 1
   }
 
-  /** Whether the new version was ever started here. */
+  /** Whether the machine has ever started the new version. */
   hasStarted(index: number): boolean {
     return this.#upgraded[index] === 1 || (this.#agents.get(index)?.starts ?? 0) > 0
   }
 
-  /** Everybody who runs the new release, or began to. */
+  /** Indices of all machines that have started the new version. */
   upgraded(): readonly number[] {
-    const out: number[] = []
-    for (let i = 0; i < this.size; i++) if (this.hasStarted(i)) out.push(i)
-    return out
+    const output: number[] = []
+    for (let i = 0; i < this.size; i++) if (this.hasStarted(i)) output.push(i)
+    return output
   }
 
-  /** To be told around whatever changes a machine. */
+  /** Runs `work` and updates the fleet's counters. Wrap every change to an agent in this. */
   watch<T>(agent: Agent, work: () => T): T {
     const { starts, failures } = agent
-    const before = this.#isNew(agent)
-    const done = work()
+    const before = this.#runsNewRelease(agent)
+    const result = work()
     if (starts === 0 && agent.starts > 0) this.#exposed++
     if (failures === 0 && agent.failures > 0) this.#failed++
-    this.#running += this.#isNew(agent) - before
-    return done
+    this.#running += this.#runsNewRelease(agent) - before
+    return result
   }
 
-  #isNew({ running }: Agent): 0 | 1 {
+  #runsNewRelease({ running }: Agent): 0 | 1 {
     return equal(running, this.#network.release) ? 1 : 0
   }
 
@@ -86,42 +86,44 @@ export class Fleet {
 }
 
 export function keyOf(salt: Bytes, index: number): Bytes {
-  return keysOf(salt)(index)
+  return keyGenerator(salt)(index)
 }
 
-/** The same for very many: the salt is laid out once. */
-function keysOf(salt: Bytes): (index: number, out?: Bytes) => Bytes {
-  const whole = alloc(salt.byteLength + 4)
-  const view = new DataView(whole.buffer)
-  const parts = [whole]
-  whole.set(salt)
-  return (index, out) => {
+/** Returns a key generator that reuses one input buffer. */
+function keyGenerator(salt: Bytes): (index: number, output?: Bytes) => Bytes {
+  const input = alloc(salt.byteLength + 4)
+  const view = new DataView(input.buffer)
+  const parts = [input]
+  input.set(salt)
+  return (index, output) => {
     view.setUint32(salt.byteLength, index, true)
-    return hash(parts, undefined, out)
+    return hash(parts, undefined, output)
   }
 }
 
-/** Evidence as one side of the fleet holds it; every node sits in a slot of one old invite. */
+/**
+ * Creates the evidence pool of one partition. Every node but the watcher has a long-standing seat.
+ */
 export function poolOf(
-  { believed, seatedMs }: SimNetwork,
-  it: { readonly watcher: Bytes; readonly tiers: Tiers }
+  { believed: trustState, seatedMs }: SimNetwork,
+  options: { readonly watcher: Bytes; readonly tiers: Tiers }
 ): Pool {
   const seats = ([0, 1, 2] as const).map((lag): PoolSeat => ({
     issuedMs: seatedMs,
     operator: 'fleet',
     lag
   }))
-  const none = toHex(it.watcher)
-  return new Pool(believed, {
+  const watcherHex = toHex(options.watcher)
+  return new Pool(trustState, {
     verify: () => true,
-    seatOf: (hex) => (hex === none ? null : (seats[tierOf(hex, it.tiers)] ?? null)),
-    tiers: it.tiers
+    seatOf: (hex) => (hex === watcherHex ? null : (seats[tierOf(hex, options.tiers)] ?? null)),
+    tiers: options.tiers
   })
 }
 
-/** Keys are hashes, so their first bytes draw the tier of a node. */
+/** Assigns a tier from the first bytes of a key, which are uniformly distributed. */
 export function tierOf(hex: string, [leaves, normal, critical]: Tiers): 0 | 1 | 2 {
   if (normal + critical === 0) return 0
-  const at = (Number.parseInt(hex.slice(0, 8), 16) / 2 ** 32) * (leaves + normal + critical)
-  return at < leaves ? 0 : at < leaves + normal ? 1 : 2
+  const position = (Number.parseInt(hex.slice(0, 8), 16) / 2 ** 32) * (leaves + normal + critical)
+  return position < leaves ? 0 : position < leaves + normal ? 1 : 2
 }

@@ -7,16 +7,16 @@ import type { WorldOptions } from './options.ts'
 import type { Side } from './side.ts'
 import { awayFor } from './weather.ts'
 
-/** What is the same for all nodes at all times. */
+/** Settings shared by all nodes for the whole simulation. */
 export interface Scene {
   readonly network: SimNetwork
   readonly options: WorldOptions
   readonly tickMs: number
-  /** Nodes have labels, since the plan asks for some. */
+  /** Whether the plan stratifies by label, so nodes need labels. */
   readonly isDivided: boolean
 }
 
-/** What a node decides by, but for what its machine tells it. */
+/** Builds the input to `decide` for a simulated node, except for its machine's facts. */
 export function inputOf(
   { network, options, tickMs, isDivided }: Scene,
   agent: Agent,
@@ -45,7 +45,7 @@ export function inputOf(
     network: {
       peers: options.nodes - 1,
       settledSince: (sinceMs) => nowMs >= sinceMs + 2 * tickMs,
-      // who is cut off lists what it has, and cannot know what it lacks
+      // A partitioned node cannot tell that evidence is missing.
       coverage: () => PPM,
       clockSkewMs: null,
       trustSettled: true

@@ -1,3 +1,4 @@
+/** Helpers for nodes that are instantiated mid-rollout or act after it has ended. */
 import { MINUTE } from '../base/units.ts'
 import { prefetchMs } from '../crowd/draws.ts'
 import type { Rollout } from '../crowd/rollouts.ts'
@@ -9,7 +10,7 @@ import type { Ending } from './story.ts'
 
 type Run = RolloutMemory['runs'][string]
 
-/** A node that was not drawn for this hour's census has nothing to say in it. */
+/** Marks this hour's census as done, for a node that was not drawn for it. */
 export function countedOut(memory: RolloutMemory, rollout: Rollout, nowMs: number): RolloutMemory {
   const { hex } = rollout
   const interval = censusInterval(nowMs)
@@ -17,14 +18,16 @@ export function countedOut(memory: RolloutMemory, rollout: Rollout, nowMs: numbe
   return { ...memory, census }
 }
 
-/** After a halt the fleet takes back, after a completion the last ones follow: so long, in ms. */
+/**
+ * Time to simulate after the end, for rollbacks after a halt or the last upgrades on completion.
+ */
 export function restTimeMs({ bands, policy }: Rollout, ending: Ending, tickMs: number): number {
-  const last = bands.list[bands.list.length - 1]?.bakeMs ?? 0
+  const lastBakeMs = bands.list[bands.list.length - 1]?.bakeMs ?? 0
   if (ending === 'halted') return policy.halt.undoSpreadMs + 10 * tickMs
-  return ending === 'completed' ? (last * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
+  return ending === 'completed' ? (lastBakeMs * policy.plan.jitter) / 1_000 + 30 * MINUTE : 0
 }
 
-interface Past {
+interface PrefetchContext {
   readonly rollout: Rollout
   readonly fate: Fate
   readonly run: Run
@@ -32,11 +35,11 @@ interface Past {
   readonly nowMs: number
 }
 
-/** The bytes were fetched at the node's own moment after admission, whoever looked. */
-export function assumeBytes(agent: Agent, { rollout, fate, run, grid, nowMs }: Past): void {
+/** Backdates the prefetch that the node would have started before it was instantiated. */
+export function assumeBytes(agent: Agent, { rollout, fate, run, grid, nowMs }: PrefetchContext): void {
   if (agent.starts > 0) return
   const { policy, id } = rollout
-  const askedMs = grid(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
-  if (askedMs >= nowMs) return
-  agent.fetched(id, askedMs + fate.fetchMs(agent.index, 0))
+  const requestedMs = grid(run.seenMs + prefetchMs(id, agent.key, policy.plan.prefetchMs))
+  if (requestedMs >= nowMs) return
+  agent.fetched(id, requestedMs + fate.fetchMs(agent.index, 0))
 }

@@ -1,3 +1,4 @@
+/** Creates the signed trust and releases that a simulation starts from. */
 import { assert } from '../base/assert.ts'
 import { alloc, type Bytes } from '../base/bytes.ts'
 import type { Dice } from '../base/ports.ts'
@@ -15,50 +16,50 @@ import { admit } from '../trust/intake/admit.ts'
 import { keyPairFromSeed, type KeyPair } from '../trust/keys.ts'
 import { signStatement } from '../trust/sign.ts'
 
-/** Every simulated release is issued at this moment, unix ms: a full hour of November 2025. */
+/** The issue time of every simulated release, in unix ms: a whole hour in November 2025. */
 export const simEpochMs = 490_000 * HOUR
 
-/** Certificates and trust are older than any rule about young ones asks for. */
+/** Age of the trust and certificates, enough to satisfy every minimum-age rule. */
 const ageMs = 300 * DAY
 const name = 'rehearsal'
 const channel = 'stable'
 export const simPlatform = 'linux-x64'
 export const simChannel = channel
 
-/** A network with one signer, a release that everybody runs, and one that begins its rollout. */
+/** A network with one signer, a release that all nodes run, and a new one to roll out. */
 export interface SimNetwork {
   readonly id: Bytes
-  /** Before the new release is known, and after. */
+  /** The trust state before and after the new release is admitted. */
   readonly before: Believed
   readonly believed: Believed
-  /** The release everybody runs, and the one that is rolled out. */
+  /** Ids of the old and the new release. */
   readonly old: Bytes
   readonly release: Bytes
   /** When certificates were issued, in ms. */
   readonly seatedMs: number
 }
 
-/** Founds the network from `dice` and signs both releases under `policy`, as people would. */
-export function foundNetwork(dice: Dice, policy: Policy): SimNetwork {
-  const pair = keyPairFromSeed(dice.fill(alloc(32)))
-  const trust = trustOf(pair, dice.fill(alloc(32)))
-  const first = signed(networkOfFirst, { tag: 'trust', trust }, pair)
+/** Generates a network and signs both releases under `policy`, with real signatures. */
+export function foundNetwork(random: Dice, policy: Policy): SimNetwork {
+  const pair = keyPairFromSeed(random.fill(alloc(32)))
+  const trust = buildTrust(pair, random.fill(alloc(32)))
+  const first = signBody(networkOfFirst, { tag: 'trust', trust }, pair)
   const id = statementId(first.canonical)
-  const base = { network: id, pair, policy, dice }
-  const old = releaseOf(base, { seq: 1, issuedMs: simEpochMs - 60 * DAY })
-  const release = releaseOf(base, { seq: 2, issuedMs: simEpochMs })
-  const before = taken(taken(believeNothing(id), first), old)
+  const context = { network: id, pair, policy, dice: random }
+  const old = buildRelease(context, { seq: 1, issuedMs: simEpochMs - 60 * DAY })
+  const release = buildRelease(context, { seq: 2, issuedMs: simEpochMs })
+  const before = mustAdmit(mustAdmit(believeNothing(id), first), old)
   return {
     id,
     before,
-    believed: taken(before, release),
+    believed: mustAdmit(before, release),
     old: statementId(old.canonical),
     release: statementId(release.canonical),
     seatedMs: simEpochMs - ageMs
   }
 }
 
-function trustOf({ key }: KeyPair, feed: Bytes): Trust {
+function buildTrust({ key }: KeyPair, feed: Bytes): Trust {
   const names: readonly RoleName[] = ['root', 'release', 'brake', 'enrol']
   const members = [{ key, label: 'signer', draw: null, organisation: null }]
   const roles: readonly Role[] = names.map((role) => ({ role: ROLE[role], threshold: 1, members }))
@@ -78,15 +79,15 @@ function trustOf({ key }: KeyPair, feed: Bytes): Trust {
   }
 }
 
-interface Base {
+interface ReleaseContext {
   readonly network: Bytes
   readonly pair: KeyPair
   readonly policy: Policy
   readonly dice: Dice
 }
 
-function releaseOf(
-  { network, pair, policy, dice }: Base,
+function buildRelease(
+  { network, pair, policy, dice: random }: ReleaseContext,
   { seq, issuedMs }: { readonly seq: number; readonly issuedMs: number }
 ): Statement {
   const release: Release = {
@@ -106,10 +107,10 @@ function releaseOf(
       {
         component: '',
         platform: simPlatform,
-        treeDigest: dice.fill(alloc(32)),
+        treeDigest: random.fill(alloc(32)),
         entries: 1,
         bytes: 1,
-        tree: { key: dice.fill(alloc(32)), blocks: 2, bytes: 2 },
+        tree: { key: random.fill(alloc(32)), blocks: 2, bytes: 2 },
         patch: null
       }
     ],
@@ -117,17 +118,17 @@ function releaseOf(
     policy,
     ext: []
   }
-  return signed(network, { tag: 'release', release }, pair)
+  return signBody(network, { tag: 'release', release }, pair)
 }
 
-function signed(network: Bytes, body: KnownBody, pair: KeyPair): Statement {
+function signBody(network: Bytes, body: KnownBody, pair: KeyPair): Statement {
   const { type, bytes } = encodeBody(body)
   const canonical = encodeCanonical(network, type, bytes)
   return { network, type, body: bytes, canonical, entries: [signStatement(canonical, pair)] }
 }
 
-function taken(believed: Believed, statement: Statement): Believed {
-  const verdict = admit(believed, statement, simEpochMs)
-  assert(verdict.tag === 'admitted', `a statement made here is admitted, not ${verdict.tag}`)
+function mustAdmit(trustState: Believed, statement: Statement): Believed {
+  const verdict = admit(trustState, statement, simEpochMs)
+  assert(verdict.tag === 'admitted', `a generated statement is admitted, not ${verdict.tag}`)
   return verdict.believed
 }

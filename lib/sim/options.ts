@@ -1,3 +1,4 @@
+/** The parameters of a rollout simulation. */
 import type { Tiers } from '../crowd/bands.ts'
 import type { Policy } from '../records/authority/policy.ts'
 import type { Evidence } from '../records/evidence/evidence.ts'
@@ -5,46 +6,46 @@ import type { Effect } from './fate.ts'
 import type { Lie } from './liars.ts'
 
 export interface WorldOptions {
-  /** A whole number from 0 to 2³² − 1. */
+  /** An integer from 0 to 2³² − 1. */
   readonly seed: number
   readonly nodes: number
   readonly policy: Policy
-  /** Share of nodes that fail in a bake although nothing is wrong with a release, in ppm. */
+  /** Share of nodes that fail during a bake even with a healthy release, in ppm. */
   readonly basePpm: number
   readonly effect: Effect
   /** Share of the nodes that are switched off for half of each day, in ppm. */
   readonly offlinePpm?: number
-  /** A share of the nodes was switched off for a month, and comes back after the release. */
+  /** Nodes that have been offline for a month and return after the release. */
   readonly away?: Away | null
-  /** Leaves, normal and critical nodes, by any common measure; absent: all are leaves. */
+  /** Relative numbers of leaf, normal and critical nodes. Default: all are leaves. */
   readonly tiers?: Tiers
   /** A share of the nodes is cut off from the others for a time. */
   readonly partition?: Partition | null
-  /** Reporters who do not say what happened. */
+  /** Nodes that report falsely. */
   readonly lie?: Lie | null
-  /** Shadows that do not pass; absent: all do, for what breaks under load is not seen in one. */
+  /** Shadows that do not pass. By default all pass, as a shadow misses failures under load. */
   readonly shadows?: ShadowFate | null
-  /** Asks every node at every event, as real ones are: the same story, and slow. */
+  /** Runs `decide` on every node at every event, like a real fleet. Same result, but slower. */
   readonly asksAll?: boolean
-  /** Longest time that is played, in ms of the world. */
+  /** Maximum simulated time, in ms. */
   readonly limitMs?: number
-  /** Hears every statement as it is said. */
+  /** Called for each evidence record that a node publishes. */
   readonly onSaid?: (evidence: Evidence) => void
 }
 
-/** So many nodes, in ppm, whose shadow fails, as their start does, or that cannot look at all. */
+/** The share of nodes whose shadow (and real start) fails, or that cannot run a shadow. */
 export interface ShadowFate {
   readonly sharePpm: number
   readonly how: 'failed' | 'unable'
 }
 
-/** So many nodes, in ppm, and when they are back, in ms after the release. */
+/** The share of nodes that are absent, and when they return, in ms after the release. */
 export interface Away {
   readonly sharePpm: number
   readonly backMs: number
 }
 
-/** A cut through the fleet: how many are on the smaller side, from when and for how long, in ms. */
+/** A network partition: the smaller side's share, its start and its duration. */
 export interface Partition {
   readonly sharePpm: number
   readonly fromMs: number

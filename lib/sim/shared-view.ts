@@ -13,22 +13,22 @@ import type { Reporter } from '../crowd/sets/reporter.ts'
 import type { PoolSeat } from '../crowd/sets/seats.ts'
 import type { Reading } from '../crowd/sets/verdicts.ts'
 
-/** What is read of one rollout, once per look. */
-interface Page {
+/** The cached query results for one rollout. */
+interface RolloutCache {
   readonly fold: Fold
   readonly reading: Reading
   reporters: readonly Reporter[] | null
 }
 
 /**
- * The pool as a whole fleet reads it within one tick: nothing in it changes between two looks, so
- * each answer is made once and given to everybody. What a node asks about itself goes through.
+ * A pool view shared by all simulated nodes. The pool does not change within a tick, so fleet-wide
+ * queries are computed once. Node-specific queries are passed through.
  */
 export class SharedView implements PoolView {
   readonly isOpen: boolean
   readonly #pool: Pool
   readonly #seats = new Map<Bytes, PoolSeat | null>()
-  #pages = new Map<string, Page>()
+  #caches = new Map<string, RolloutCache>()
   #members: readonly Member[] | null = null
   #census: CensusEstimate | null = null
 
@@ -37,9 +37,9 @@ export class SharedView implements PoolView {
     this.isOpen = pool.isOpen
   }
 
-  /** To be called when something was heard, and at each tick: some of it follows from the time. */
+  /** Call after new evidence and on every tick, since some results depend on the time. */
   look(): void {
-    this.#pages = new Map()
+    this.#caches = new Map()
     this.#members = null
     this.#census = null
   }
@@ -49,16 +49,16 @@ export class SharedView implements PoolView {
   }
 
   fold(hex: string): Fold {
-    return this.#page(hex).fold
+    return this.#cacheFor(hex).fold
   }
 
   reporters(hex: string): readonly Reporter[] {
-    const page = this.#page(hex)
-    return (page.reporters ??= this.#pool.reporters(hex))
+    const cache = this.#cacheFor(hex)
+    return (cache.reporters ??= this.#pool.reporters(hex))
   }
 
   verdicts(hex: string): Reading {
-    return this.#page(hex).reading
+    return this.#cacheFor(hex).reading
   }
 
   members(nowMs: number): readonly Member[] {
@@ -70,8 +70,8 @@ export class SharedView implements PoolView {
   }
 
   seatOf(nodeKey: Bytes): PoolSeat | null {
-    const held = this.#seats.get(nodeKey)
-    if (held !== undefined) return held
+    const cached = this.#seats.get(nodeKey)
+    if (cached !== undefined) return cached
     const seat = this.#pool.seatOf(nodeKey)
     this.#seats.set(nodeKey, seat)
     return seat
@@ -89,20 +89,20 @@ export class SharedView implements PoolView {
     return this.#pool.isHeavy(nodeKey)
   }
 
-  lacksReport(...place: Parameters<PoolView['lacksReport']>): boolean {
-    return this.#pool.lacksReport(...place)
+  lacksReport(...args: Parameters<PoolView['lacksReport']>): boolean {
+    return this.#pool.lacksReport(...args)
   }
 
-  lacksVerdict(...ballot: Parameters<PoolView['lacksVerdict']>): boolean {
-    return this.#pool.lacksVerdict(...ballot)
+  lacksVerdict(...args: Parameters<PoolView['lacksVerdict']>): boolean {
+    return this.#pool.lacksVerdict(...args)
   }
 
   shadows(hex: string): Shadows {
     return this.#pool.shadows(hex)
   }
 
-  lacksShadow(...place: Parameters<PoolView['lacksShadow']>): boolean {
-    return this.#pool.lacksShadow(...place)
+  lacksShadow(...args: Parameters<PoolView['lacksShadow']>): boolean {
+    return this.#pool.lacksShadow(...args)
   }
 
   votes(hex: string): Votes | null {
@@ -117,8 +117,8 @@ export class SharedView implements PoolView {
     return this.#pool.brakes(hex, nowMs)
   }
 
-  attestations(...artifact: Parameters<PoolView['attestations']>): Attestations {
-    return this.#pool.attestations(...artifact)
+  attestations(...args: Parameters<PoolView['attestations']>): Attestations {
+    return this.#pool.attestations(...args)
   }
 
   freshness(nowMs: number): Freshness {
@@ -129,12 +129,12 @@ export class SharedView implements PoolView {
     return this.#pool.claim(nowMs)
   }
 
-  #page(hex: string): Page {
-    const held = this.#pages.get(hex)
-    if (held !== undefined) return held
+  #cacheFor(hex: string): RolloutCache {
+    const cached = this.#caches.get(hex)
+    if (cached !== undefined) return cached
     const fold = this.#pool.fold(hex)
-    const page: Page = { fold, reading: this.#pool.verdicts(hex), reporters: null }
-    this.#pages.set(hex, page)
-    return page
+    const cache: RolloutCache = { fold, reading: this.#pool.verdicts(hex), reporters: null }
+    this.#caches.set(hex, cache)
+    return cache
   }
 }

@@ -20,62 +20,56 @@ export interface SideParts {
   readonly tiers: Tiers
 }
 
-/**
- * The part of a fleet that hears the same: all of it, or what is left of it on one side of a
- * partition. Everybody in it shares one view of the evidence.
- */
+/** The nodes that share one view of the evidence: the whole fleet, or one side of a partition. */
 export class Side {
   readonly pool: Pool
   readonly shared: SharedView
-  /** Runs nothing and says nothing: through its eyes the side sees its phase change. */
+  /** A passive agent that tracks the rollout's phase without upgrading or reporting. */
   readonly watcher: Agent
   readonly attention: Attention
-  /** Who is asked at every event. */
+  /** Agents that run `decide` on every event. */
   readonly followers = new Set<Agent>()
-  /** Said here, and heard by all one tick later. */
+  /** Evidence to deliver on the next tick. */
   outbox: Evidence[] = []
-  /** Said on the other side while the fleet was apart. */
+  /** Evidence from the other side, to deliver when the partition heals. */
   owed: Evidence[] = []
   view: RolloutView | null = null
   readonly #rollout: Rollout
   readonly #hex: string
-  /** The stage that was opened last, and the moment its turns count from. */
+  /** The last stage opened, and its start time. */
   #openedStage = 0
   #openedMs = 0
-  /** When the shadows began whose turns were told. */
+  /** Start time of the last shadow phase that was scheduled. */
   #shadowsMs = 0
-  #seen = ''
+  #fingerprint = ''
 
-  constructor(rollout: Rollout, network: SimNetwork, it: SideParts) {
-    const key = keyOf(it.salt, it.fleet.size)
-    this.watcher = new Agent(it.fleet.size, key, network.old)
-    this.pool = poolOf(network, { watcher: key, tiers: it.tiers })
+  constructor(rollout: Rollout, network: SimNetwork, deps: SideParts) {
+    const key = keyOf(deps.salt, deps.fleet.size)
+    this.watcher = new Agent(deps.fleet.size, key, network.old)
+    this.pool = poolOf(network, { watcher: key, tiers: deps.tiers })
     this.shared = new SharedView(this.pool)
-    this.attention = new Attention(rollout, network.id, it)
+    this.attention = new Attention(rollout, network.id, deps)
     this.#rollout = rollout
     this.#hex = toHex(network.release)
   }
 
-  /** Takes in what was said; true if anything of it is news. */
+  /** Delivers the outbox to the pool. Returns whether any record was new. */
   hear(nowMs: number): boolean {
-    let isNews = false
-    const heard = this.outbox
+    let hasNew = false
+    const records = this.outbox
     this.outbox = []
-    for (const evidence of heard) {
-      if (this.pool.add(evidence, nowMs).answer === 'accepted') isNews = true
+    for (const evidence of records) {
+      if (this.pool.add(evidence, nowMs).answer === 'accepted') hasNew = true
     }
-    return isNews
+    return hasNew
   }
 
-  /** What the fleet knows of the rollout here. */
+  /** The rollout's state as seen on this side. */
   get run(): Run | undefined {
     return this.watcher.memory.runs[this.#hex]
   }
 
-  /**
-   * Before anybody cuts over, those with the smallest places try it in a shadow: who, and when.
-   * Told once for each time the shadows begin.
-   */
+  /** The nodes that run a shadow, with their start times. Returned once per shadow phase. */
   shadowTurns(): readonly { readonly index: number; readonly atMs: number }[] {
     const { run } = this
     if (run?.phase !== 'shadow' || this.#shadowsMs === run.startMs) return []
@@ -86,7 +80,7 @@ export class Side {
       .map(({ index, ticks }) => ({ index, atMs: run.startMs + ticks * settleMs }))
   }
 
-  /** The run, once for each stage that opens or starts anew; null: none has. */
+  /** Returns the run once each time a stage opens or restarts, and null otherwise. */
   opened(): Run | null {
     const { run } = this
     if (run === undefined || run.stage < 1) return null
@@ -101,10 +95,10 @@ export class Side {
     return phase === 'halted' || phase === 'completed' || phase === 'stalled' ? phase : null
   }
 
-  /** Whether what everybody goes by has changed: asked once per look of the watcher. */
+  /** Records the watcher's decision and returns whether the shared rollout state changed. */
   note({ view, memory }: Decision): boolean {
     const run = memory.runs[this.#hex]
-    const seen = [
+    const fingerprint = [
       view.phase,
       view.stage,
       view.reading.tag,
@@ -114,8 +108,8 @@ export class Side {
       run?.startMs,
       run?.calledUp
     ].join(' ')
-    const isSame = seen === this.#seen
-    this.#seen = seen
+    const isSame = fingerprint === this.#fingerprint
+    this.#fingerprint = fingerprint
     this.view = view
     return !isSame
   }

@@ -5,9 +5,9 @@ import { simEpochMs } from './network.ts'
 import type { WorldOptions } from './options.ts'
 import type { Side } from './side.ts'
 
-/** Who hears whom: all of a fleet each other, or for a while only those on the same side. */
+/** Routes evidence between simulated nodes, delaying it across a network partition. */
 export class Sides {
-  /** The larger one. */
+  /** The larger side. */
   readonly main: Side
   readonly all: readonly Side[]
   readonly #other: Side | null
@@ -17,9 +17,9 @@ export class Sides {
   readonly #untilMs: number
   #isHealed = false
 
-  constructor({ seed, partition }: WorldOptions, make: () => Side) {
-    this.main = make()
-    this.#other = partition ? make() : null
+  constructor({ seed, partition }: WorldOptions, createSide: () => Side) {
+    this.main = createSide()
+    this.#other = partition ? createSide() : null
     this.all = this.#other === null ? [this.main] : [this.main, this.#other]
     this.#seed = seed
     this.#sharePpm = partition?.sharePpm ?? 0
@@ -27,24 +27,24 @@ export class Sides {
     this.#untilMs = this.#fromMs + (partition?.forMs ?? 0)
   }
 
-  /** The side a node is on, now and ever: apart from the time of the partition they are as one. */
+  /** A node's side, which is fixed. Outside the partition both sides receive the same evidence. */
   of(index: number): Side {
     if (this.#other === null) return this.main
-    const isCut = chance(this.#seed, index, draws.side, 0) * PPM < this.#sharePpm
-    return isCut ? this.#other : this.main
+    const isCutOff = chance(this.#seed, index, draws.side, 0) * PPM < this.#sharePpm
+    return isCutOff ? this.#other : this.main
   }
 
-  /** What a node says is heard one tick later, on the other side once that is reached again. */
+  /** Queues evidence for the next tick or, across an active partition, until it heals. */
   say(index: number, evidence: Evidence, nowMs: number): void {
-    const own = this.of(index)
-    const isApart = nowMs >= this.#fromMs && nowMs < this.#untilMs
+    const origin = this.of(index)
+    const isPartitioned = nowMs >= this.#fromMs && nowMs < this.#untilMs
     for (const side of this.all) {
-      if (side === own || !isApart) side.outbox.push(evidence)
+      if (side === origin || !isPartitioned) side.outbox.push(evidence)
       else side.owed.push(evidence)
     }
   }
 
-  /** What was said apart is heard by the others once they are together again. */
+  /** Releases the delayed evidence once the partition has ended. */
   heal(nowMs: number): void {
     if (this.#isHealed || nowMs < this.#untilMs) return
     this.#isHealed = true

@@ -1,12 +1,13 @@
+/** The result of a simulation: its outcome, phase changes and progress curve. */
 import { MINUTE } from '../base/units.ts'
 import type { Shadows } from '../crowd/panel/shadows.ts'
 import type { RolloutView } from '../rollout/decide/decision.ts'
 import type { Phase } from '../rollout/decide/memory.ts'
 
-/** How a rollout ended; `unfinished`: it still went on after the longest time that is played. */
+/** How a rollout ended; `unfinished` if it reached the simulation's time limit. */
 export type Ending = 'halted' | 'completed' | 'stalled' | 'unfinished'
 
-/** The fleet at one moment at which its phase changed. */
+/** A snapshot of the fleet at a change of phase or stage. */
 export interface Moment {
   /** Since the release was issued, in ms. */
   readonly atMs: number
@@ -21,12 +22,12 @@ export interface Moment {
   readonly controls: number
   readonly treatedFailed: number
   readonly controlsFailed: number
-  /** Evidence value of "worse than tolerated": 10 holds, 100 halts. */
+  /** The e-value for "worse than tolerated": 10 holds the rollout and 100 halts it. */
   readonly e: number
   readonly reasons: readonly string[]
 }
 
-/** What one play showed. */
+/** The result of one simulation run. */
 export interface Story {
   readonly seed: number
   readonly nodes: number
@@ -34,57 +35,56 @@ export interface Story {
   /** Stage it ended in, and the number of stages. */
   readonly stage: number
   readonly stages: number
-  /** At the end of the rollout: at the halt, the stall or the completion. */
+  /** Counts at the time the rollout halted, stalled or completed. */
   readonly exposed: number
   readonly failed: number
   readonly endedMs: number
-  /** When nothing moved any more, and how many ran the new release then. */
+  /** When the wind-down ended, and how many nodes ran the new release then. */
   readonly restedMs: number
   readonly upgraded: number
-  /** What the first able nodes found before anybody cut over. */
+  /** Results of the shadow runs before the first cutover. */
   readonly shadows: Shadows
   readonly moments: readonly Moment[]
   readonly curve: readonly Point[]
 }
 
-/** How far the fleet was at one time, in ms since the release. */
+/** The fleet's counts at a time, in ms since the release. */
 export interface Point extends Headcount {
   readonly atMs: number
 }
 
-/** At most so many points are kept of one play; then every second one, and so on. */
+/** Above this many points, the curve's resolution is halved. */
 const pointsMax = 400
 
-/** The fleet over time, as finely as a picture shows. */
+/** The fleet's progress over time, downsampled for plotting. */
 export class Curve {
   points: readonly Point[] = []
   #stepMs = MINUTE
   #lastMs = -Infinity
 
-  note(atMs: number, heads: Headcount): void {
+  note(atMs: number, counts: Headcount): void {
     if (atMs < this.#lastMs + this.#stepMs) return
     this.#lastMs = atMs
-    this.points = [...this.points, { atMs, ...heads }]
+    this.points = [...this.points, { atMs, ...counts }]
     if (this.points.length <= pointsMax) return
     this.points = this.points.filter((_, i) => i % 2 === 0)
     this.#stepMs *= 2
   }
 }
 
-/** Counts of the fleet at a moment, from its machines. */
+/** The actual numbers of machines, as opposed to reported ones. */
 export interface Headcount {
   readonly exposed: number
   readonly upgraded: number
   readonly failed: number
 }
 
-/** One line of the story. */
-export function momentOf(atMs: number, view: RolloutView, heads: Headcount): Moment {
+export function momentOf(atMs: number, view: RolloutView, counts: Headcount): Moment {
   return {
     atMs,
     phase: view.phase,
     stage: view.stage,
-    ...heads,
+    ...counts,
     treated: view.treated,
     controls: view.controls,
     treatedFailed: view.failures,

@@ -1,7 +1,7 @@
 import { PPM } from '../base/units.ts'
 import type { Ending, Story } from './story.ts'
 
-/** Many plays of one plan. */
+/** Statistics over several simulation runs of one plan. */
 export interface Summary {
   readonly runs: number
   readonly endings: Readonly<Record<Ending, number>>
@@ -12,18 +12,18 @@ export interface Summary {
   readonly failed: number
 }
 
-/** Counts endings and takes medians (the lower one of an even number). */
-export function summarise(stories: readonly Story[]): Summary {
+/** Counts the endings and computes lower medians. */
+export function summarise(results: readonly Story[]): Summary {
   const endings = { halted: 0, completed: 0, stalled: 0, unfinished: 0 }
-  for (const { ending } of stories) endings[ending]++
-  const halted = stories.filter(({ ending }) => ending === 'halted')
+  for (const { ending } of results) endings[ending]++
+  const halted = results.filter(({ ending }) => ending === 'halted')
   const shares = halted.map(({ exposed, nodes }) => Math.round((exposed * PPM) / nodes))
   return {
-    runs: stories.length,
+    runs: results.length,
     endings,
     exposedPpm: median(shares),
-    endedMs: median(stories.map(({ endedMs }) => endedMs)) ?? 0,
-    failed: median(stories.map(({ failed }) => failed)) ?? 0
+    endedMs: median(results.map(({ endedMs }) => endedMs)) ?? 0,
+    failed: median(results.map(({ failed }) => failed)) ?? 0
   }
 }
 

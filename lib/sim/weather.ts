@@ -1,10 +1,11 @@
+/** Simulates machines that are offline for half of each day, or absent for a month. */
 import { DAY, HOUR, PPM } from '../base/units.ts'
 import type { Agent } from './agent.ts'
 import { chance, draws } from './dice.ts'
 import { simEpochMs } from './network.ts'
 import type { WorldOptions } from './options.ts'
 
-/** When a machine that is switched off now comes back, in ms; now, if it is on. */
+/** When a machine is next online; `nowMs` if it is online now. */
 export function offUntilMs(options: WorldOptions, index: number, nowMs: number): number {
   const { offlinePpm, seed, away } = options
   const backMs = simEpochMs + (away?.backMs ?? 0)
@@ -19,7 +20,7 @@ function isAway({ away, seed }: WorldOptions, index: number): boolean {
   return away ? chance(seed, index, draws.away, 0) * PPM < away.sharePpm : false
 }
 
-/** Hours for which a machine was away, at its first look since then; else 0 (S45). */
+/** Hours of absence to report on a machine's first decision after returning, otherwise 0 (S45). */
 export function awayFor(options: WorldOptions, { index, memory }: Agent): number {
   return memory.census === null && isAway(options, index) ? (30 * DAY) / HOUR : 0
 }

@@ -26,92 +26,90 @@ import { Sides } from './sides.ts'
 import { awayFor, offUntilMs } from './weather.ts'
 import { Curve, momentOf, type Headcount, type Moment, type Story } from './story.ts'
 
-/** A stalled plan waits for a week before it says so. */
+/** Long enough for a stall, which takes a week to be declared. */
 const limitMsDefault = 60 * DAY
-/** Nothing is finer than this: what is said in one tick is heard by all at the next. */
+/** Bounds on the tick length. Evidence published in one tick is delivered in the next. */
 const tickMsMax = 30 * SECOND
 const tickMsMin = 100
-/** Bytes nobody looks behind: the simulated fleet signs nothing. */
-const unsigned = alloc(64)
+/** A placeholder signature. Simulated evidence is neither signed nor verified. */
+const emptySignature = alloc(64)
 
 /**
- * One fleet, stepped from event to event. Every node decides by the very `decide` of a real one, at
- * the times it asked for, and whenever the phase of the rollout changes for everybody; what it says
- * reaches all others of its side one tick later.
+ * A discrete-event simulation of one rollout. Each node runs the production `decide` function at
+ * the times it requests and whenever the rollout's phase changes. Its evidence reaches the other
+ * nodes on its side of any partition one tick later.
  */
 export class World {
   readonly network: SimNetwork
   readonly #options: WorldOptions
-  readonly #calendar: Calendar
-  readonly #scene: Scene
-  readonly #fate: Fate
+  readonly #scheduler: Calendar
+  readonly #context: Scene
+  readonly #failureModel: Fate
   readonly #fleet: Fleet
-  readonly #liars: Liars
+  readonly #falsifier: Liars
   readonly #rollout: Rollout
   readonly #hex: string
-  readonly #sides: Sides
-  /** By rank everybody looks at everybody. */
-  readonly #isWhole: boolean
-  readonly #moments: Moment[] = []
+  readonly #topology: Sides
+  /** Whether every node is evaluated, as a small plan requires because its nodes go by rank. */
+  readonly #wakesAll: boolean
+  readonly #snapshots: Moment[] = []
   readonly #curve = new Curve()
 
   constructor(options: WorldOptions) {
-    const dice = new SimDice(options.seed)
+    const random = new SimDice(options.seed)
     const { policy, nodes, seed } = options
     this.#options = options
-    this.network = foundNetwork(dice, policy)
+    this.network = foundNetwork(random, policy)
     this.#hex = toHex(this.network.release)
     const rollout = rolloutsOf(this.network.believed).get(this.#hex)
     assert(rollout !== undefined, 'the release that was signed has a rollout')
     this.#rollout = rollout
-    const isStill = (stage: number) => this.#sides.main.view?.stage === stage
-    this.#fate = new Fate(seed, rollout, { ...options, isStill })
-    this.#liars = new Liars(seed, options.lie ?? null)
-    const salt = dice.fill(alloc(32))
+    const isCurrentStage = (stage: number) => this.#topology.main.view?.stage === stage
+    this.#failureModel = new Fate(seed, rollout, { ...options, isStill: isCurrentStage })
+    this.#falsifier = new Liars(seed, options.lie ?? null)
+    const salt = random.fill(alloc(32))
     this.#fleet = new Fleet(nodes, salt, this.network)
-    const it = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
-    this.#sides = new Sides(options, () => new Side(rollout, this.network, it))
-    this.#isWhole = options.asksAll === true || rollout.bands.small
+    const sideDeps = { fleet: this.#fleet, salt, tiers: options.tiers ?? noTiers }
+    this.#topology = new Sides(options, () => new Side(rollout, this.network, sideDeps))
+    this.#wakesAll = options.asksAll === true || rollout.bands.small
     const { settleMs, checkpointsMs } = policy.gate
     const finest = Math.min(tickMsMax, settleMs / 2, (checkpointsMs[0] ?? tickMsMax) / 4)
     const tickMs = Math.max(tickMsMin, Math.floor(finest))
-    this.#calendar = new Calendar(tickMs, (due, nowMs) => this.#tick(due, nowMs))
-    this.#scene = { network: this.network, options, tickMs, isDivided: rollout.strata.length > 0 }
+    this.#scheduler = new Calendar(tickMs, (due, nowMs) => this.#tick(due, nowMs))
+    this.#context = { network: this.network, options, tickMs, isDivided: rollout.strata.length > 0 }
   }
 
-  /** The evidence as the larger side holds it. */
+  /** The evidence pool of the larger side. */
   get pool(): Pool {
-    return this.#sides.main.pool
+    return this.#topology.main.pool
   }
 
-  /** Plays the rollout to its end, and on until nothing moves; once per world. */
+  /** Runs the rollout to its end and through the wind-down. Call once per instance. */
   run(): Story {
-    const play = this.play()
+    const steps = this.play()
     for (;;) {
-      const next = play.next()
+      const next = steps.next()
       if (next.done === true) return next.value
     }
   }
 
-  /**
-   * The same, but stops after each hour of the world and tells the time since the release, in ms.
-   */
+  /** Like `run`, but yields the ms since the release after each simulated hour. */
   *play(): Generator<number, Story> {
     const limitMs = simEpochMs + (this.#options.limitMs ?? limitMsDefault)
-    const calendar = this.#calendar
-    const { main } = this.#sides
-    this.#wakeAll()
+    const scheduler = this.#scheduler
+    const { main } = this.#topology
+    this.#scheduleStart()
     let hourMs = simEpochMs
-    while (main.ending === null && calendar.step(limitMs)) {
-      if (calendar.nowMs < hourMs + HOUR) continue
-      hourMs = calendar.nowMs
+    while (main.ending === null && scheduler.step(limitMs)) {
+      if (scheduler.nowMs < hourMs + HOUR) continue
+      hourMs = scheduler.nowMs
       yield hourMs - simEpochMs
     }
     const ending = main.ending ?? 'unfinished'
-    const endedMs = calendar.nowMs
+    const endedMs = scheduler.nowMs
     const { exposed, failed } = this.headcount()
-    const restMs = endedMs + restTimeMs(this.#rollout, ending, calendar.tickMs)
-    while (calendar.step(restMs));
+    const restMs = endedMs + restTimeMs(this.#rollout, ending, scheduler.tickMs)
+    while (scheduler.step(restMs));
     return {
       seed: this.#options.seed,
       nodes: this.#fleet.size,
@@ -124,7 +122,7 @@ export class World {
       restedMs: restMs - simEpochMs,
       upgraded: this.headcount().upgraded,
       shadows: this.pool.shadows(this.#hex),
-      moments: this.#moments,
+      moments: this.#snapshots,
       curve: this.#curve.points
     }
   }
@@ -133,132 +131,132 @@ export class World {
     return this.#fleet.headcount()
   }
 
-  /** One tick: hear, look, and let everybody act whose time has come. */
+  /** Delivers evidence, updates the watchers and runs the agents that are due. */
   #tick(due: Due, nowMs: number): void {
-    const { tickMs } = this.#calendar
-    const { all } = this.#sides
-    this.#sides.heal(nowMs)
+    const { tickMs } = this.#scheduler
+    const { all } = this.#topology
+    this.#topology.heal(nowMs)
     for (const side of all) {
-      const isNews = side.hear(nowMs)
+      const hasNewEvidence = side.hear(nowMs)
       side.shared.look()
-      this.#look(side, nowMs, isNews)
+      this.#runWatcher(side, nowMs, hasNewEvidence)
     }
-    if ((nowMs - simEpochMs) % HOUR < tickMs) this.#hour(nowMs)
-    const isLooked = (index: number) => this.#sides.of(index).view?.phase === 'shadow'
-    for (const index of [...due.shadows.filter(isLooked), ...due.turns]) this.#turn(index, nowMs)
+    if ((nowMs - simEpochMs) % HOUR < tickMs) this.#startCensus(nowMs)
+    const isShadowPhase = (index: number) => this.#topology.of(index).view?.phase === 'shadow'
+    for (const index of [...due.shadows.filter(isShadowPhase), ...due.turns]) this.#wake(index, nowMs)
     for (const agent of due.agents) if (agent.nextMs === nowMs) this.#step(agent, nowMs)
     this.#curve.note(nowMs - simEpochMs, this.headcount())
-    if (all.some(({ outbox }) => outbox.length > 0)) this.#calendar.at(nowMs + tickMs)
+    if (all.some(({ outbox }) => outbox.length > 0)) this.#scheduler.at(nowMs + tickMs)
   }
 
-  /** An hour has begun: those who were drawn for its census wake. */
-  #hour(nowMs: number): void {
-    if (this.#isWhole) return
-    for (const side of this.#sides.all) {
+  /** Wakes the nodes drawn for this hour's census. */
+  #startCensus(nowMs: number): void {
+    if (this.#wakesAll) return
+    for (const side of this.#topology.all) {
       const drawn = side.attention.hour(censusInterval(nowMs))
-      if (side === this.#sides.main) for (const index of drawn) this.#turn(index, nowMs)
+      if (side === this.#topology.main) for (const index of drawn) this.#wake(index, nowMs)
     }
-    this.#calendar.at(nowMs - ((nowMs - simEpochMs) % HOUR) + HOUR)
+    this.#scheduler.at(nowMs - ((nowMs - simEpochMs) % HOUR) + HOUR)
   }
 
-  /** The watcher looks whenever something was heard or its own time has come. */
-  #look(side: Side, nowMs: number, isNews: boolean): void {
+  /** Runs a side's watcher if there is new evidence or it is due. */
+  #runWatcher(side: Side, nowMs: number, hasNewEvidence: boolean): void {
     const { watcher } = side
-    if (!isNews && watcher.nextMs > nowMs) return
+    if (!hasNewEvidence && watcher.nextMs > nowMs) return
     const before = side.view
     const hasChanged = side.note(this.#decide(watcher, side, nowMs))
     const { view } = side
     if (view === null) return
-    const isMain = side === this.#sides.main
+    const isMain = side === this.#topology.main
     if (isMain && (view.phase !== before?.phase || view.stage !== before.stage)) {
-      this.#moments.push(momentOf(nowMs - simEpochMs, view, this.headcount()))
+      this.#snapshots.push(momentOf(nowMs - simEpochMs, view, this.headcount()))
     }
-    if (this.#isWhole) {
-      if (hasChanged || (isNews && this.#rollout.bands.small)) this.#askAll(nowMs)
+    if (this.#wakesAll) {
+      if (hasChanged || (hasNewEvidence && this.#rollout.bands.small)) this.#stepAll(nowMs)
       return
     }
     if (!hasChanged) return
-    this.#setTurns(side, nowMs)
+    this.#scheduleStage(side, nowMs)
     for (const agent of side.followers) this.#step(agent, nowMs)
-    if (side.ending !== null && side.ending !== 'stalled') this.#end(side, nowMs)
+    if (side.ending !== null && side.ending !== 'stalled') this.#scheduleWindDown(side, nowMs)
   }
 
-  #askAll(nowMs: number): void {
-    for (let i = 0; i < this.#fleet.size; i++) this.#turn(i, nowMs)
+  #stepAll(nowMs: number): void {
+    for (let i = 0; i < this.#fleet.size; i++) this.#wake(i, nowMs)
   }
 
-  /** A stage has opened, or starts anew: everybody it is about has a moment of its own. */
-  #setTurns(side: Side, nowMs: number): void {
+  /** Schedules the nodes that take part in a newly opened or restarted stage. */
+  #scheduleStage(side: Side, nowMs: number): void {
     for (const { index, atMs } of side.shadowTurns()) {
-      if (this.#sides.of(index) !== side) continue
-      if (atMs <= nowMs) this.#turn(index, nowMs)
-      else this.#calendar.at(atMs).shadows.push(index)
+      if (this.#topology.of(index) !== side) continue
+      if (atMs <= nowMs) this.#wake(index, nowMs)
+      else this.#scheduler.at(atMs).shadows.push(index)
     }
     const run = side.opened()
     if (run === null) return
     const { attention } = side
     for (const index of attention.open(run.stage)) {
-      if (this.#sides.of(index) !== side) continue
-      // while one goes alone, each of the stage is asked whether it is the one
+      if (this.#topology.of(index) !== side) continue
+      // In solo mode every node of the stage checks at once whether it goes first.
       const atMs = run.solo ? nowMs : attention.turnMs(index, run.stage, run.startMs)
-      this.#calendar.at(Math.max(atMs, nowMs + 1)).turns.push(index)
+      this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
     }
   }
 
-  /** The rollout is over: the last ones follow, or those on the release take back. */
-  #end(side: Side, nowMs: number): void {
+  /** Schedules the remaining upgrades after completion, or the rollbacks after a halt. */
+  #scheduleWindDown(side: Side, nowMs: number): void {
     const isHalt = side.ending === 'halted'
     const list = isHalt ? this.#fleet.upgraded() : side.attention.rest()
     const { id, policy } = this.#rollout
     for (const index of list) {
-      if (this.#sides.of(index) !== side) continue
-      // who takes back has a moment of its own, and nothing to do before it
+      if (this.#topology.of(index) !== side) continue
+      // Each node has its own rollback delay and is idle until then.
       const spreadMs = isHalt ? policy.halt.undoSpreadMs : 0
       const atMs = nowMs + undoMs(id, this.#fleet.key(index), spreadMs)
-      this.#calendar.at(Math.max(atMs, nowMs + 1)).turns.push(index)
+      this.#scheduler.at(Math.max(atMs, nowMs + 1)).turns.push(index)
     }
   }
 
-  /** Wakes one node, which is made if nothing ever happened on it. */
-  #turn(index: number, nowMs: number): void {
+  /** Wakes a node, instantiating it if necessary. */
+  #wake(index: number, nowMs: number): void {
     const { agent, isNew } = this.#fleet.agent(index)
-    if (isNew) this.#tell(agent, nowMs)
+    if (isNew) this.#catchUp(agent, nowMs)
     this.#step(agent, nowMs)
   }
 
-  /** What a machine has gone through before anybody looked at it. */
-  #tell(agent: Agent, nowMs: number): void {
-    const side = this.#sides.of(agent.index)
+  /** Gives a newly instantiated agent the state it would have by now. */
+  #catchUp(agent: Agent, nowMs: number): void {
+    const side = this.#topology.of(agent.index)
     const { run } = side
-    if (run === undefined || this.#isWhole) return
+    if (run === undefined || this.#wakesAll) return
     agent.sleeps = true
     if (!side.attention.isCounted(agent.index) && awayFor(this.#options, agent) === 0) {
       agent.memory = countedOut(agent.memory, this.#rollout, nowMs)
     }
-    const grid = (atMs: number): number => this.#calendar.tickAt(atMs)
-    assumeBytes(agent, { rollout: this.#rollout, fate: this.#fate, run, grid, nowMs })
+    const roundToTick = (atMs: number): number => this.#scheduler.tickAt(atMs)
+    assumeBytes(agent, { rollout: this.#rollout, fate: this.#failureModel, run, grid: roundToTick, nowMs })
   }
 
   #step(agent: Agent, nowMs: number): void {
     const backMs = offUntilMs(this.#options, agent.index, nowMs)
     if (backMs > nowMs) {
-      agent.nextMs = this.#calendar.tickAt(backMs)
-      this.#calendar.at(backMs).agents.push(agent)
+      agent.nextMs = this.#scheduler.tickAt(backMs)
+      this.#scheduler.at(backMs).agents.push(agent)
       return
     }
-    const side = this.#sides.of(agent.index)
-    if (!this.#isWhole && side.ending === null && side.attention.isQuiet(agent)) {
-      this.#fleet.watch(agent, () => agent.facts(nowMs, this.#fate))
+    const side = this.#topology.of(agent.index)
+    if (!this.#wakesAll && side.ending === null && side.attention.isQuiet(agent)) {
+      this.#fleet.watch(agent, () => agent.facts(nowMs, this.#failureModel))
       side.followers.delete(agent)
       agent.follows = false
       agent.sleeps = true
-      this.#next(agent, agent.handsMs, nowMs)
+      this.#scheduleAgent(agent, agent.handsMs, nowMs)
     } else {
       const { say } = this.#decide(agent, side, nowMs)
-      for (const draft of say) this.#say(agent, draft, nowMs)
+      for (const draft of say) this.#publish(agent, draft, nowMs)
     }
     const isDone = agent.nextMs === Infinity && !agent.follows
-    if (!isDone || this.#isWhole || !equal(agent.running, this.network.release)) return
+    if (!isDone || this.#wakesAll || !equal(agent.running, this.network.release)) return
     if (agent.memory.runs[this.#hex]?.mine.every(({ over, reserve }) => over && reserve !== true)) {
       this.#fleet.putAway(agent)
     }
@@ -266,18 +264,18 @@ export class World {
 
   #decide(agent: Agent, side: Side, nowMs: number): Decision {
     if (agent.sleeps) agent.memory = caughtUp(agent, side.watcher, this.#hex)
-    const input = inputOf(this.#scene, agent, side, nowMs)
+    const input = inputOf(this.#context, agent, side, nowMs)
     const decision = this.#fleet.watch(agent, () => {
-      const known = { ...input, node: agent.facts(nowMs, this.#fate) }
-      const made = decide(known)
-      agent.follow(made, known, this.#fate)
-      return made
+      const fullInput = { ...input, node: agent.facts(nowMs, this.#failureModel) }
+      const result = decide(fullInput)
+      agent.follow(result, fullInput, this.#failureModel)
+      return result
     })
     const isWatcher = agent === side.watcher
-    // who has taken back after a halt has nothing behind it but its vote
+    // After rolling back from a halt, only voters have work left.
     const { act } = decision
-    const isBack = side.ending === 'halted' && act.tag === 'undo' && act.atMs <= nowMs
-    const isDone = isBack && !this.#isWhole && !side.attention.isVoter(agent.index)
+    const hasRolledBack = side.ending === 'halted' && act.tag === 'undo' && act.atMs <= nowMs
+    const isDone = hasRolledBack && !this.#wakesAll && !side.attention.isVoter(agent.index)
     agent.follows = isWatcher || (!isDone && this.#follows(agent, side, nowMs))
     agent.sleeps = !agent.follows
     if (!isWatcher && agent.follows) side.followers.add(agent)
@@ -285,39 +283,39 @@ export class World {
     const { run, attention } = side
     const isAsleep = agent.sleeps && run !== undefined
     const atMs = isAsleep ? attention.sleepsUntilMs(agent, run) : agent.dueMs
-    this.#next(agent, isBack && !this.#isWhole ? Infinity : atMs, nowMs)
+    this.#scheduleAgent(agent, hasRolledBack && !this.#wakesAll ? Infinity : atMs, nowMs)
     return decision
   }
 
-  #next(agent: Agent, atMs: number, nowMs: number): void {
-    agent.nextMs = this.#calendar.tickAt(Math.max(atMs, nowMs + 1))
-    if (agent.nextMs < Infinity) this.#calendar.at(agent.nextMs).agents.push(agent)
+  #scheduleAgent(agent: Agent, atMs: number, nowMs: number): void {
+    agent.nextMs = this.#scheduler.tickAt(Math.max(atMs, nowMs + 1))
+    if (agent.nextMs < Infinity) this.#scheduler.at(agent.nextMs).agents.push(agent)
   }
 
-  /** Everybody does, once the rollout has ended: the last ones follow, or take back. */
+  /** Whether an agent follows every event. All do once the rollout has ended. */
   #follows(agent: Agent, side: Side, nowMs: number): boolean {
     const { run } = side
-    if (this.#isWhole || run === undefined || side.ending !== null) return true
+    if (this.#wakesAll || run === undefined || side.ending !== null) return true
     return side.attention.isAwake(agent, run, nowMs)
   }
 
-  #say(agent: Agent, said: EvidenceDraft, nowMs: number): void {
-    const draft = this.#liars.twist(agent.index, said)
+  #publish(agent: Agent, original: EvidenceDraft, nowMs: number): void {
+    const draft = this.#falsifier.twist(agent.index, original)
     if (draft === null) return
     const tsS = Math.floor(nowMs / 1_000)
-    const bare = encodeEvidence(this.network.id, agent.key, tsS, draft)
-    const evidence = sealEvidence(bare, unsigned)
+    const encoded = encodeEvidence(this.network.id, agent.key, tsS, draft)
+    const evidence = sealEvidence(encoded, emptySignature)
     this.#options.onSaid?.(evidence)
-    this.#sides.say(agent.index, evidence, nowMs)
+    this.#topology.say(agent.index, evidence, nowMs)
   }
 
-  #wakeAll(): void {
-    const { agents, turns } = this.#calendar.at(simEpochMs)
-    for (const { watcher } of this.#sides.all) {
+  #scheduleStart(): void {
+    const { agents, turns } = this.#scheduler.at(simEpochMs)
+    for (const { watcher } of this.#topology.all) {
       watcher.nextMs = simEpochMs
       agents.push(watcher)
     }
-    if (this.#isWhole) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
-    else turns.push(...this.#sides.main.attention.voters)
+    if (this.#wakesAll) for (let i = 0; i < this.#fleet.size; i++) turns.push(i)
+    else turns.push(...this.#topology.main.attention.voters)
   }
 }

@@ -1,3 +1,7 @@
+/**
+ * The verifiable random draw that orders a rollout. Each drawer commits to one-time values with a
+ * Merkle root (the anchor) and reveals one value per release.
+ */
 import { assert } from '../base/assert.ts'
 import { alloc, concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { hash } from './hash.ts'
@@ -6,7 +10,7 @@ import { wipe } from './secretbox.ts'
 
 /** Levels of an anchor's Merkle tree. */
 const depth = 12
-/** One-time values of an anchor: eleven years of daily releases at a proof of 416 bytes. */
+/** One-time values per anchor: eleven years of daily releases, with 416-byte proofs. */
 export const drawValues = 2 ** depth
 /** A one-time value and its twelve siblings. */
 const drawProofBytes = 32 + 32 * depth
@@ -16,74 +20,72 @@ const drawProofBytes = 32 + 32 * depth
  * the same bytes. Numbers are u32.
  */
 export function drawHash(tag: string, fields: readonly (Bytes | number)[]): Bytes {
-  return hash([laidOut(tag, fields)])
+  return hash([encodeFields(tag, fields)])
 }
 
-/** The same over fields that nobody may find in memory afterwards. */
+/** `drawHash` for secret fields: wipes the encoded input afterwards. */
 function secretHash(tag: string, fields: readonly (Bytes | number)[]): Bytes {
-  const whole = laidOut(tag, fields)
-  const digest = hash([whole])
-  wipe(whole)
+  const encoded = encodeFields(tag, fields)
+  const digest = hash([encoded])
+  wipe(encoded)
   return digest
 }
 
-function laidOut(tag: string, fields: readonly (Bytes | number)[], into?: Bytes): Bytes {
+function encodeFields(tag: string, fields: readonly (Bytes | number)[], into?: Bytes): Bytes {
   const name = tagBytes(tag)
   let size = name.byteLength
   for (const field of fields) size += 4 + (typeof field === 'number' ? 4 : field.byteLength)
-  // one buffer for all parts: a fleet that is simulated draws some million times
-  const isRoomy = into !== undefined && size <= into.byteLength
-  const whole = isRoomy ? into.subarray(0, size) : alloc(size)
-  const view = isRoomy ? scratchView : new DataView(whole.buffer, whole.byteOffset, size)
-  whole.set(name)
-  let at = name.byteLength
+  // Use one buffer for all parts, since a simulation makes millions of draws.
+  const fits = into !== undefined && size <= into.byteLength
+  const encoded = fits ? into.subarray(0, size) : alloc(size)
+  const view = fits ? scratchView : new DataView(encoded.buffer, encoded.byteOffset, size)
+  encoded.set(name)
+  let offset = name.byteLength
   for (const field of fields) {
     if (typeof field === 'number') {
-      view.setUint32(at, 4, true)
-      view.setUint32(at + 4, field, true)
-      at += 8
+      view.setUint32(offset, 4, true)
+      view.setUint32(offset + 4, field, true)
+      offset += 8
       continue
     }
-    view.setUint32(at, field.byteLength, true)
-    whole.set(field, at + 4)
-    at += 4 + field.byteLength
+    view.setUint32(offset, field.byteLength, true)
+    encoded.set(field, offset + 4)
+    offset += 4 + field.byteLength
   }
-  return whole
+  return encoded
 }
 
-/** The first eight bytes of H, big-endian: a place in the order, a rank, a share of a delay. */
+/** The first eight bytes of `drawHash`, big-endian. Used for positions, ranks and delays. */
 export function draw64(tag: string, fields: readonly (Bytes | number)[]): bigint {
-  single[0] = laidOut(tag, fields, scratch)
-  hash(single, undefined, drawn)
-  return drawnView.getBigUint64(0, false)
+  inputParts[0] = encodeFields(tag, fields, scratch)
+  hash(inputParts, undefined, output)
+  return outputView.getBigUint64(0, false)
 }
 
-/**
- * `draw64` for very many keys of 32 bytes that come last, as a fleet that is simulated draws them.
- */
+/** A faster `draw64` for many inputs that differ only in a final 32-byte key. */
 export function draws64(tag: string, fields: readonly (Bytes | number)[]): (key: Bytes) => bigint {
-  const whole = laidOut(tag, [...fields, alloc(32)])
-  const hashes = new ManyHashes(whole.subarray(0, -32), { size: 32 })
+  const encoded = encodeFields(tag, [...fields, alloc(32)])
+  const hashes = new ManyHashes(encoded.subarray(0, -32), { size: 32 })
   return (key) => hashes.of(key).getBigUint64(0, false)
 }
 
-/** What is public and over with the call needs no memory of its own: there are millions. */
+/** Buffers reused by `draw64` to avoid allocation. They never hold secrets. */
 const scratch = alloc(256)
 const scratchView = new DataView(scratch.buffer, scratch.byteOffset, scratch.byteLength)
-const drawn = alloc(32)
-const drawnView = new DataView(drawn.buffer, drawn.byteOffset, 32)
-const single: Bytes[] = []
+const output = alloc(32)
+const outputView = new DataView(output.buffer, output.byteOffset, 32)
+const inputParts: Bytes[] = []
 
-/** A tag with its length before it; the tags are the constants of this program. */
+/** The length-prefixed domain tag. Tags are constants, so the cache is bounded. */
 function tagBytes(tag: string): Bytes {
-  const held = tags.get(tag)
-  if (held !== undefined) return held
-  const bytes = prefixed(fromText(`upswell/1/crowd/${tag}`))
-  tags.set(tag, bytes)
+  const cached = tagCache.get(tag)
+  if (cached !== undefined) return cached
+  const bytes = lengthPrefixed(fromText(`upswell/1/crowd/${tag}`))
+  tagCache.set(tag, bytes)
   return bytes
 }
 
-const tags = new Map<string, Bytes>()
+const tagCache = new Map<string, Bytes>()
 
 /** The commitment of a drawer to 4 096 one-time values; `levels[0]` are the leaves. */
 export interface Anchor {
@@ -94,9 +96,8 @@ export interface Anchor {
 }
 
 /**
- * Builds the anchor of a drawer's key from 32 secret bytes, made for this anchor alone: an anchor
- * is replaced, never used again, when a key changes hands (S100). Takes about 50 ms. Of the secret
- * and the values nothing stays behind but `secret` itself, which the caller wipes.
+ * Builds a drawer's anchor from 32 fresh secret bytes, in about 50 ms. An anchor must be replaced
+ * when its key changes hands (S100). Derived values are wiped; the caller wipes `secret`.
  */
 export function buildAnchor(key: Bytes, secret: Bytes): Anchor {
   assert(secret.byteLength === 32, 'the secret of an anchor has 32 bytes')
@@ -108,7 +109,7 @@ export function buildAnchor(key: Bytes, secret: Bytes): Anchor {
   })
   const levels = [level]
   while (level.length > 1) {
-    level = pairs(level)
+    level = parentLevel(level)
     levels.push(level)
   }
   const [root] = level
@@ -116,9 +117,9 @@ export function buildAnchor(key: Bytes, secret: Bytes): Anchor {
   return { key, secret, root, levels }
 }
 
-/** Value and path for the value at `index` (0 to 4 095), as they lie in a drawer's entry. */
+/** The proof for a drawer's signature entry: the value at `index` (0 to 4095) and its path. */
 export function proofAt(anchor: Anchor, index: number): Bytes {
-  assert(index >= 0 && index < drawValues, 'a draw index lies in the anchor')
+  assert(index >= 0 && index < drawValues, 'the draw index is within the anchor')
   const parts = [valueAt(anchor.secret, index)]
   for (let bit = 0; bit < depth; bit++) {
     const sibling = anchor.levels[bit]?.[(index >> bit) ^ 1]
@@ -133,7 +134,7 @@ export function proofPath(proof: Bytes): readonly Bytes[] {
   return Array.from({ length: depth }, (_, bit) => proof.slice(32 + bit * 32, 64 + bit * 32))
 }
 
-/** What a proof is checked against: one drawer's line in the trust that the release names. */
+/** The drawer's commitment in the referenced trust, and the draw number to prove. */
 export interface DrawClaim {
   readonly key: Bytes
   readonly root: Bytes
@@ -141,22 +142,22 @@ export interface DrawClaim {
   readonly drawNumber: number
 }
 
-/** The one-time value in `proof`, or null where its path does not meet the root (S100). */
+/** The one-time value in `proof`, or null if its path does not lead to the root (S100). */
 export function checkProof(proof: Bytes, claim: DrawClaim): Bytes | null {
   const index = claim.drawNumber - claim.first
   if (proof.byteLength !== drawProofBytes || index < 0 || index >= drawValues) return null
   const value = proof.slice(0, 32)
-  let node = leafOf(claim.key, index, value)
+  let node = hashLeaf(claim.key, index, value)
   for (let bit = 0; bit < depth; bit++) {
     const sibling = proof.subarray(32 + bit * 32, 64 + bit * 32)
-    node = (index >> bit) & 1 ? nodeOf(sibling, node) : nodeOf(node, sibling)
+    node = (index >> bit) & 1 ? hashNode(sibling, node) : hashNode(node, sibling)
   }
   return equal(node, claim.root) ? value : null
 }
 
 /**
- * The seed of a release's order: over its id and the values of exactly the drawers it names, in key
- * order. Nobody named: over the id alone, and the drafter could steer it (S59).
+ * The rollout seed: a hash of the release id and its drawers' values in key order. With no drawers
+ * it depends on the id alone, which the release's author can influence (S59).
  */
 export function seedOf(releaseId: Bytes, values: readonly Bytes[]): Bytes {
   return drawHash('seed', [releaseId, ...values])
@@ -166,23 +167,23 @@ function valueAt(secret: Bytes, index: number): Bytes {
   return secretHash('draw-value', [secret, index])
 }
 
-function leafOf(key: Bytes, index: number, value: Bytes): Bytes {
+function hashLeaf(key: Bytes, index: number, value: Bytes): Bytes {
   return drawHash('draw-leaf', [key, index, value])
 }
 
-function nodeOf(left: Bytes, right: Bytes): Bytes {
+function hashNode(left: Bytes, right: Bytes): Bytes {
   return drawHash('draw-node', [left, right])
 }
 
-function pairs(level: readonly Bytes[]): readonly Bytes[] {
-  const above: Bytes[] = []
+function parentLevel(level: readonly Bytes[]): readonly Bytes[] {
+  const parents: Bytes[] = []
   for (let index = 0; index + 1 < level.length; index += 2) {
     const left = level[index]
     const right = level[index + 1]
     assert(left !== undefined && right !== undefined, 'a level has an even number of nodes')
-    above.push(nodeOf(left, right))
+    parents.push(hashNode(left, right))
   }
-  return above
+  return parents
 }
 
 function u32(value: number): Bytes {
@@ -191,6 +192,6 @@ function u32(value: number): Bytes {
   return bytes
 }
 
-function prefixed(bytes: Bytes): Bytes {
+function lengthPrefixed(bytes: Bytes): Bytes {
   return concat([u32(bytes.byteLength), bytes])
 }

@@ -1,7 +1,8 @@
+/** BLAKE2b hashing. */
 import sodium from 'sodium-native'
 import { alloc, type Bytes } from '../base/bytes.ts'
 
-/** BLAKE2b-256 over the parts as if joined; with `key` (16 to 64 bytes) the keyed form. */
+/** BLAKE2b-256 of the concatenated parts, keyed if `key` (16 to 64 bytes) is given. */
 export function hash(parts: readonly Bytes[], key?: Bytes, out = alloc(32)): Bytes {
   const [only] = parts
   if (parts.length === 1 && only !== undefined) sodium.crypto_generichash(out, only, key)
@@ -16,7 +17,7 @@ export function hash128(parts: readonly Bytes[], key: Bytes): Bytes {
   return out
 }
 
-/** A running BLAKE2b-256, for files that do not fit in memory. */
+/** Streaming BLAKE2b-256, for files that do not fit in memory. */
 export class Hasher {
   readonly #state = alloc(sodium.crypto_generichash_STATEBYTES)
 

@@ -3,7 +3,7 @@ import { OtaError } from '../base/errors.ts'
 import type { Checkpoint } from './belief/chain.ts'
 import { fromName, toName } from './names.ts'
 
-/** What a node must be told: the network, and a trust below which it never goes. */
+/** A parsed join string: the network id and, optionally, the minimum trust to accept. */
 export interface Join {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
@@ -15,13 +15,13 @@ export function formatJoin(network: Bytes, checkpoint: Checkpoint | null = null)
   return `${toName(network)}@${checkpoint.version}:${toName(checkpoint.id)}`
 }
 
-/** Reads a join string, also one that was broken into lines; throws `USAGE` for any other text. */
+/** Parses a join string, ignoring whitespace. Throws `USAGE` if it is malformed. */
 export function parseJoin(text: string): Join {
-  const form = /^([a-z0-9]{52})(?:@([1-9][0-9]{0,15}):([a-z0-9]{52}))?$/
-  const [whole, network = '', version, id = ''] = form.exec(text.replaceAll(/\s/g, '')) ?? []
-  if (whole === undefined || !Number.isSafeInteger(Number(version ?? 1))) {
+  const pattern = /^([a-z0-9]{52})(?:@([1-9][0-9]{0,15}):([a-z0-9]{52}))?$/
+  const [match, network = '', version, id = ''] = pattern.exec(text.replaceAll(/\s/g, '')) ?? []
+  if (match === undefined || !Number.isSafeInteger(Number(version ?? 1))) {
     throw new OtaError('USAGE', `"${text}" is not a join string`, {
-      hint: 'it reads NETWORK or NETWORK@VERSION:TRUSTID, as ota-publish join prints it'
+      hint: 'expected NETWORK or NETWORK@VERSION:TRUSTID, as printed by ota-publish join'
     })
   }
   const checkpoint = version === undefined ? null : { version: Number(version), id: fromName(id) }

@@ -1,3 +1,4 @@
+/** Ed25519 keys and signatures. */
 import sodium from 'sodium-native'
 import { alloc, isZero, type Bytes } from '../base/bytes.ts'
 
@@ -7,7 +8,7 @@ export interface KeyPair {
   readonly secret: Bytes
 }
 
-/** The key pair of a 32-byte seed; the seed comes from `Dice` or from a key file. */
+/** Derives a key pair from a 32-byte seed. */
 export function keyPairFromSeed(seed: Bytes): KeyPair {
   const key = alloc(32)
   const secret = alloc(64)

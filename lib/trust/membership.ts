@@ -1,3 +1,4 @@
+/** Verifies a node's membership: an invite, and a certificate for one of its slots. */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { MINUTE } from '../base/units.ts'
@@ -8,7 +9,7 @@ import { hash } from './hash.ts'
 import { isKey, verify } from './keys.ts'
 import { hasKey } from './belief/quorum.ts'
 
-/** A node in its slot: the invite that has the slot, and the certificate that names the node. */
+/** A verified membership, which binds a node key to a slot of an invite. */
 export interface Seat {
   readonly tag: 'seat'
   /** Invite key and slot number; the same for every node that claims it. */
@@ -17,7 +18,7 @@ export interface Seat {
   readonly certificate: Certificate
 }
 
-/** Why a membership counts for nothing; its bearer gets statements and bytes all the same. */
+/** The reason a membership is invalid. The node can still download statements and releases. */
 export interface NoSeat {
   readonly tag: 'refused'
   readonly code: Code
@@ -30,34 +31,34 @@ export function certificateId({ canonical }: Pick<Certificate, 'canonical'>): By
 }
 
 /**
- * Whether an enrol key of the current trust signed the invite and the invite key the certificate,
- * inside its slots and its time, and nothing revoked either (S103). A certificate has no end of its
- * own; one dated more than five minutes ahead of `nowMs` does not count yet.
+ * Checks that a current enrol key signed the invite, that the invite key signed the certificate
+ * within its slot range and validity period, and that neither is revoked (S103). Certificates do
+ * not expire, but one dated more than five minutes after `nowMs` is not valid yet.
  */
 export function verifyMembership(
-  believed: Believed,
+  trustState: Believed,
   membership: Membership,
   nowMs: number
 ): Seat | NoSeat {
   const { invite, certificate } = membership
-  const lack = seatLack(believed, membership)
-  if (lack !== null) return lack
+  const refusal = seatLack(trustState, membership)
+  if (refusal !== null) return refusal
   if (certificate.issuedMs > nowMs + 5 * MINUTE) {
-    return refused('CLOCK_SKEW', 'the certificate is dated ahead of the clock')
+    return refused('CLOCK_SKEW', 'the certificate is dated in the future')
   }
   if (!isKey(certificate.node) || !isKey(invite.invite)) {
-    return refused('BAD_KEY', 'the membership names a key that is no valid point')
+    return refused('BAD_KEY', 'the membership contains an invalid Ed25519 key')
   }
   const isSigned =
     verify(invite.canonical, invite.signature, invite.enrol) &&
     verify(certificate.canonical, certificate.signature, invite.invite)
-  if (!isSigned) return refused('BAD_SIGNATURE', 'invite or certificate is not signed')
+  if (!isSigned) return refused('BAD_SIGNATURE', 'invalid invite or certificate signature')
   return { tag: 'seat', slotId: slotIdOf(membership), invite, certificate }
 }
 
-/** The checks that cost no signature; asked again whenever trust or revokes have changed. */
-export function seatLack(believed: Believed, { invite, certificate }: Membership): NoSeat | null {
-  const { network, trust, revokes } = believed
+/** The checks that need no cryptography. Repeated whenever the trust or the revokes change. */
+export function seatLack(trustState: Believed, { invite, certificate }: Membership): NoSeat | null {
+  const { network, trust, revokes } = trustState
   if (!equal(invite.network, network) || !equal(certificate.network, network)) {
     return refused('WRONG_NETWORK', 'the membership belongs to another network')
   }
@@ -69,7 +70,7 @@ export function seatLack(believed: Believed, { invite, certificate }: Membership
   const isInTime =
     issuedMs >= invite.issuedMs && (invite.notAfterMs === 0 || issuedMs <= invite.notAfterMs)
   if (!equal(certificate.invite, invite.invite) || slot >= invite.slots || !isInTime) {
-    return refused('NOT_ELIGIBLE', 'the certificate lies outside its invite')
+    return refused('NOT_ELIGIBLE', 'the certificate is not covered by its invite')
   }
   const isRevoked = revokes.some(
     ({ body }) =>
@@ -78,7 +79,7 @@ export function seatLack(believed: Believed, { invite, certificate }: Membership
   return isRevoked ? refused('NOT_ELIGIBLE', `slot ${slot} of the invite is revoked`) : null
 }
 
-/** Names a slot; two node keys under one of these blind each other (S103). */
+/** Identifies a slot. If two node keys claim the same slot, neither counts (S103). */
 export function slotIdOf({ invite, certificate }: Membership): string {
   return `${toHex(invite.invite)}:${certificate.slot}`
 }

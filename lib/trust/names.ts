@@ -1,8 +1,9 @@
+/** z-base-32, the text form of ids and keys. */
 import z32 from 'z32'
 import { plain, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 
-/** An id or key as people write it: z-base-32, 52 characters for 32 bytes. */
+/** Encodes an id or key. 32 bytes become 52 characters. */
 export function toName(bytes: Bytes): string {
   return z32.encode(bytes)
 }
@@ -27,15 +28,15 @@ export function fromName(text: string): Bytes {
 }
 
 /**
- * Reads z-base-32 of any length, as people pass it to each other; null for any other text, and for
- * none. Line ends and spaces are of whatever it was pasted through.
+ * Decodes z-base-32 of any length, ignoring whitespace added by pasting. Returns null for empty or
+ * invalid text.
  */
 export function fromLongName(text: string): Bytes | null {
-  const name = text.replaceAll(/\s/g, '')
-  if (name === '') return null
+  const compact = text.replaceAll(/\s/g, '')
+  if (compact === '') return null
   try {
-    const bytes = plain(z32.decode(name))
-    return z32.encode(bytes) === name ? bytes : null
+    const bytes = plain(z32.decode(compact))
+    return z32.encode(bytes) === compact ? bytes : null
   } catch (error) {
     if (error instanceof Error) return null
     throw error

@@ -1,20 +1,21 @@
+/** Passphrase encryption for key files. */
 import sodium from 'sodium-native'
 import { alloc, type Bytes } from '../base/bytes.ts'
 
-/** Bytes of salt and nonce a box needs; both come from `Dice` and are public. */
+/** Sizes of the salt and the nonce, which are random and public. */
 export const boxSaltBytes = 16
 export const boxNonceBytes = 24
 
-/** argon2id, "moderate": 256 MiB and about a second, so that a stolen key file is dear to try. */
+/** Argon2id "moderate": 256 MiB and about a second per guess at a stolen key file. */
 export const boxCost: BoxCost = {
   ops: sodium.crypto_pwhash_OPSLIMIT_MODERATE,
   memory: sodium.crypto_pwhash_MEMLIMIT_MODERATE
 }
 
-/** The least memory a box may be given: machines of half a GiB sign too. */
+/** Minimum memory cost, low enough for a machine with 512 MiB. */
 export const boxMemoryMin = 64 * 1024 * 1024
 
-/** The most a foreign key file may ask of this machine: 1 GiB and four passes. */
+/** Maximum cost an untrusted key file may demand: 1 GiB and four passes. */
 export const boxCostMax: BoxCost = { ops: 4, memory: 1024 * 1024 * 1024 }
 
 export interface BoxCost {
@@ -27,17 +28,17 @@ export interface BoxOptions {
   readonly salt: Bytes
   readonly nonce: Bytes
   readonly cost: BoxCost
-  /** Public bytes that must not be exchanged: label and key of the file. */
+  /** Authenticated but not encrypted: the file's label and public key. */
   readonly beside: Bytes
 }
 
-/** `secret` under a pass phrase: argon2id, then xchacha20poly1305 over it, bound to `beside`. */
+/** Encrypts `secret` with XChaCha20-Poly1305 under a key derived with Argon2id. */
 export async function sealSecret(
   secret: Bytes,
   passphrase: Bytes,
   options: BoxOptions
 ): Promise<Bytes> {
-  const key = await stretch(passphrase, options)
+  const key = await deriveKey(passphrase, options)
   try {
     const box = alloc(secret.byteLength + sodium.crypto_aead_xchacha20poly1305_ietf_ABYTES)
     sodium.crypto_aead_xchacha20poly1305_ietf_encrypt(
@@ -54,7 +55,9 @@ export async function sealSecret(
   }
 }
 
-/** What was sealed; null for a wrong pass phrase or a changed box. The caller wipes the result. */
+/**
+ * Decrypts a box; null if the passphrase is wrong or it was modified. Wipe the result after use.
+ */
 export async function openSecret(
   box: Bytes,
   passphrase: Bytes,
@@ -62,7 +65,7 @@ export async function openSecret(
 ): Promise<Bytes | null> {
   const size = box.byteLength - sodium.crypto_aead_xchacha20poly1305_ietf_ABYTES
   if (size < 0) return null
-  const key = await stretch(passphrase, options)
+  const key = await deriveKey(passphrase, options)
   const secret = alloc(size)
   try {
     sodium.crypto_aead_xchacha20poly1305_ietf_decrypt(
@@ -76,7 +79,7 @@ export async function openSecret(
     return secret
   } catch (error) {
     wipe(secret)
-    if (isRefusal(error)) return null
+    if (isAuthFailure(error)) return null
     throw error
   } finally {
     wipe(key)
@@ -88,12 +91,12 @@ export function wipe(bytes: Bytes): void {
   sodium.sodium_memzero(bytes)
 }
 
-/** sodium says a wrong tag with a plain Error of this text. */
-function isRefusal(error: unknown): boolean {
+/** sodium reports an authentication failure only through this message. */
+function isAuthFailure(error: unknown): boolean {
   return error instanceof Error && /could not verify data/i.test(error.message)
 }
 
-async function stretch(passphrase: Bytes, { salt, cost }: BoxOptions): Promise<Bytes> {
+async function deriveKey(passphrase: Bytes, { salt, cost }: BoxOptions): Promise<Bytes> {
   const key = alloc(32)
   const { ops, memory } = cost
   const algorithm = sodium.crypto_pwhash_ALG_ARGON2ID13

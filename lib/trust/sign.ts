@@ -1,3 +1,4 @@
+/** Signs statements, and signs and verifies evidence. */
 import type { Bytes } from '../base/bytes.ts'
 import { encodeEntry } from '../records/authority/entries.ts'
 import type { Entry } from '../records/authority/statement.ts'
@@ -6,16 +7,14 @@ import type { Evidence, EvidenceDraft } from '../records/evidence/evidence.ts'
 import { sign, verify, type KeyPair } from './keys.ts'
 
 /**
- * One signer's entry on a statement: a signature over the canonical bytes themselves, never over a
- * hash of them, and for a named drawer the proof of her one-time value.
+ * Creates a signature entry over the canonical bytes themselves, not their hash. A drawer also
+ * attaches the proof of its one-time value.
  */
 export function signStatement(canonical: Bytes, pair: KeyPair, proof: Bytes | null = null): Entry {
   return encodeEntry({ key: pair.key, signature: sign(canonical, pair), proof })
 }
 
-/**
- * Signs what a node says about itself; `tsS` is unix time in seconds. Throws as its encoder does.
- */
+/** Signs a node's evidence. `tsS` is unix time in seconds. Encoding errors propagate. */
 export function signEvidence(
   network: Bytes,
   pair: KeyPair,
@@ -26,7 +25,7 @@ export function signEvidence(
   return sealEvidence(unsigned, sign(unsigned.canonical, pair))
 }
 
-/** Whether the signer signed it. Who she is, and whether she counts, is asked elsewhere. */
+/** Verifies the signature only. The caller checks that the signer is eligible. */
 export function verifyEvidence(evidence: Evidence): boolean {
   return verify(evidence.canonical, evidence.signature, evidence.signer)
 }

@@ -1,3 +1,4 @@
+/** The record type and store interface shared by brakes, beacons, attestations and endorsements. */
 import { concat, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import { evidenceId } from '../../trust/ids.ts'
@@ -5,43 +6,43 @@ import type { SetRef } from '../ports.ts'
 import { skewMs } from '../answers.ts'
 import type { Ground } from './ground.ts'
 
-/** What one key that the trust names has said, and when it was heard. Times in unix ms. */
+/** Evidence signed by a key that holds a role. Times are in unix ms. */
 export interface Act<T> {
   readonly id: Bytes
   readonly idHex: string
   readonly wire: Bytes
-  /** Its key, in hex. */
+  /** The signer's key, in hex. */
   readonly signer: string
   readonly seq: number
   readonly tsMs: number
-  /** Nobody takes it in for the first time after this; `Infinity`: as long as its release. */
+  /** The record is not accepted after this time. `Infinity`: valid as long as its release. */
   readonly endMs: number
   readonly receivedMs: number
   readonly said: T
 }
 
-/** All that is held of one kind. What it holds follows from what it heard, in whatever order. */
+/** Stores the records of one kind. Its contents do not depend on arrival order. */
 export interface Book<T> {
-  /** Reads what concerns this book; null: no such role, release or term. Nothing is verified. */
+  /** Parses without verifying. Returns null if the kind, role, release or lifetime is invalid. */
   read(evidence: Evidence, nowMs: number): Act<T> | null
-  refOf(act: Act<T>): SetRef
-  holds(act: Act<T>): boolean
-  /** Whether it would be kept; asked before the signature is checked. */
-  hasRoom(act: Act<T>): boolean
-  /** Takes a verified one in: whether others should hear it. */
-  add(act: Act<T>): 'news' | 'quiet'
-  /** Drops what its key or its release no longer carries. */
-  setGround(ground: Ground): void
-  /** What others may still take in. */
+  refOf(record: Act<T>): SetRef
+  holds(record: Act<T>): boolean
+  /** Whether the record would be stored. Called before the signature is verified. */
+  hasRoom(record: Act<T>): boolean
+  /** Adds a verified record. Returns `news` if it should be relayed. */
+  add(record: Act<T>): 'news' | 'quiet'
+  /** Drops records whose key or release is no longer in the trust state. */
+  setGround(context: Ground): void
+  /** The records that peers would still accept. */
   told(nowMs: number): readonly Act<T>[]
-  /** What must survive a restart. */
+  /** The records that must survive a restart. */
   kept(): readonly Act<T>[]
 }
 
-/** The act of a statement; `ttlMs` is how long after its date it may still be taken in. */
+/** Builds a record. `ttlMs` is how long after its timestamp it is still accepted. */
 export function actOf<T>(
   evidence: Evidence,
-  { said, ttlMs, receivedMs }: { said: T; ttlMs: number; receivedMs: number }
+  { said: payload, ttlMs, receivedMs }: { said: T; ttlMs: number; receivedMs: number }
 ): Act<T> {
   const id = evidenceId(evidence)
   const tsMs = evidence.tsS * 1_000
@@ -54,23 +55,23 @@ export function actOf<T>(
     tsMs,
     endMs: tsMs + ttlMs + skewMs,
     receivedMs,
-    said
+    said: payload
   }
 }
 
-/** Own bytes: what was decoded lies in the frame it came in, and would keep all of it in memory. */
+/** Copies decoded bytes, which would otherwise keep their whole network frame in memory. */
 export function own(bytes: Bytes): Bytes {
   return concat([bytes])
 }
 
-/** At most two statements, those of the smallest ids: enough to prove a contradiction. */
-export function proofOf<T>(acts: readonly Act<T>[]): readonly Act<T>[] {
-  return unique(acts).toSorted(byId).slice(0, 2)
+/** The two distinct records with the smallest ids, which suffice to prove a contradiction. */
+export function proofOf<T>(records: readonly Act<T>[]): readonly Act<T>[] {
+  return unique(records).toSorted(byId).slice(0, 2)
 }
 
-/** Each statement once: the one that was first in the list. */
-export function unique<T>(acts: readonly Act<T>[]): readonly Act<T>[] {
-  return acts.filter(({ idHex }, at) => acts.findIndex((act) => act.idHex === idHex) === at)
+/** Removes duplicates, keeping the first occurrence. */
+export function unique<T>(records: readonly Act<T>[]): readonly Act<T>[] {
+  return records.filter(({ idHex }, i) => records.findIndex((record) => record.idHex === idHex) === i)
 }
 
 export function byId<T>(a: Act<T>, b: Act<T>): number {

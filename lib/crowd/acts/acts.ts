@@ -24,227 +24,226 @@ export interface ActsOptions {
   readonly verify: (evidence: Evidence) => boolean
 }
 
-/** Digests remembered here, beside those that the owner of the statements remembers on disk. */
-const digestsMax = 64
-/** The one byte that stands for "beacons are waited for since": no statement is that short. */
+/** Digests remembered in memory, in addition to those that `Authority` stores on disk. */
+const maxDigests = 64
+/** Marks the persisted start of the wait for beacons. No real record is one byte long. */
 const waitingMark = 0x77
 
 /**
- * Evidence of keys that the trust names: brakes, beacons, attestations. It comes in any order and
- * any number of times, over every way, and says the same; only when a brake was first heard is this
- * node's own.
+ * Evidence signed by role keys: brakes, beacons, attestations and endorsements. Results do not
+ * depend on order, repetition or route; only a brake's time of receipt is local to this node.
  */
 export class Acts {
-  #ground: Ground
+  #context: Ground
   readonly #verify: (evidence: Evidence) => boolean
   readonly #brakes: BrakeBook
-  readonly #attests: AttestBook
+  readonly #attestations: AttestBook
   readonly #beacons: BeaconBook
-  readonly #endorsed: EndorseBook
+  readonly #endorsements: EndorseBook
   #hadDigest: HadDigest = () => false
   #digests: readonly string[] = []
-  /** Since when this node has a trust with beacons, as far as it has looked at a clock. */
-  #waitingMs: number | null = null
+  /** When this node first observed that its trust lists beacons. */
+  #waitingSinceMs: number | null = null
   #nowMs = 0
   #version = 0
-  #kept: { readonly version: number; readonly list: readonly Kept[] } | null = null
-  #views: Views | null = null
-  /** Ids of beacons dated ahead, by key: each is told of once (S48). */
-  readonly #ahead = new Map<string, string>()
+  #persistCache: { readonly version: number; readonly list: readonly Kept[] } | null = null
+  #views: ViewCache | null = null
+  /** The last future-dated beacon id of each key, so that it is reported once (S48). */
+  readonly #futureBeacons = new Map<string, string>()
 
-  constructor({ believed, verify }: ActsOptions) {
-    this.#ground = groundOf(believed)
+  constructor({ believed: trustState, verify }: ActsOptions) {
+    this.#context = groundOf(trustState)
     this.#verify = verify
-    this.#brakes = new BrakeBook(this.#ground)
-    this.#attests = new AttestBook(this.#ground)
-    this.#beacons = new BeaconBook(this.#ground)
-    this.#endorsed = new EndorseBook(this.#ground)
-    this.#noteDigest()
+    this.#brakes = new BrakeBook(this.#context)
+    this.#attestations = new AttestBook(this.#context)
+    this.#beacons = new BeaconBook(this.#context)
+    this.#endorsements = new EndorseBook(this.#context)
+    this.#recordDigest()
   }
 
-  /** What a key said dies with the key, and with the release it is about. */
-  setContext(believed: Believed, hadDigest?: HadDigest): void {
+  /** Applies a new trust state, dropping the records of removed keys and releases. */
+  setContext(trustState: Believed, hadDigest?: HadDigest): void {
     if (hadDigest !== undefined) this.#hadDigest = hadDigest
-    if (believed === this.#ground.believed) return
-    const before = this.#ground.beacons
-    this.#ground = groundOf(believed)
-    for (const book of this.#books) book.setGround(this.#ground)
-    const { beacons, beaconsNeeded } = this.#ground
-    const staying = [...beacons.keys()].filter((key) => before.has(key))
-    // keys that nobody could have heard yet are waited for from now on
-    if (staying.length < beaconsNeeded) this.#waitingMs = null
-    this.#ahead.clear()
-    this.#noteDigest()
+    if (trustState === this.#context.believed) return
+    const previous = this.#context.beacons
+    this.#context = groundOf(trustState)
+    for (const store of this.#stores) store.setGround(this.#context)
+    const { beacons, beaconsNeeded } = this.#context
+    const retainedKeys = [...beacons.keys()].filter((key) => previous.has(key))
+    // The new keys have had no chance to be heard, so restart the wait.
+    if (retainedKeys.length < beaconsNeeded) this.#waitingSinceMs = null
+    this.#futureBeacons.clear()
+    this.#recordDigest()
     this.#version++
   }
 
-  /** Takes one in: who may speak first, dates next, the signature last. */
+  /** Adds a record, checking its role first, then its dates, and its signature last. */
   add(evidence: Evidence, nowMs: number): Offer {
-    this.#look(nowMs)
+    this.#observeTime(nowMs)
     const { tag } = evidence.body
-    if (tag === 'brake') return this.#take(this.#brakes, evidence, nowMs)
-    if (tag === 'attest') return this.#take(this.#attests, evidence, nowMs)
-    if (tag === 'endorse') return this.#take(this.#endorsed, evidence, nowMs)
-    return tag === 'beacon' ? this.#take(this.#beacons, evidence, nowMs) : ignored
+    if (tag === 'brake') return this.#addTo(this.#brakes, evidence, nowMs)
+    if (tag === 'attest') return this.#addTo(this.#attestations, evidence, nowMs)
+    if (tag === 'endorse') return this.#addTo(this.#endorsements, evidence, nowMs)
+    return tag === 'beacon' ? this.#addTo(this.#beacons, evidence, nowMs) : ignored
   }
 
   brakes(hex: string, nowMs: number): Brakes {
-    this.#look(nowMs)
-    return brakesOf(this.#brakes, this.#ground, hex, nowMs)
+    this.#observeTime(nowMs)
+    return brakesOf(this.#brakes, this.#context, hex, nowMs)
   }
 
   attestations(artifact: Artifact, nowMs: number): Attestations {
-    this.#look(nowMs)
-    return attestationsOf(this.#attests, this.#ground, artifact, nowMs)
+    this.#observeTime(nowMs)
+    return attestationsOf(this.#attestations, this.#context, artifact, nowMs)
   }
 
   endorsement(hex: string, nowMs: number): Endorsement {
-    this.#look(nowMs)
-    return this.#endorsed.endorsement(hex, nowMs)
+    this.#observeTime(nowMs)
+    return this.#endorsements.endorsement(hex, nowMs)
   }
 
   freshness(nowMs: number): Freshness {
-    this.#look(nowMs)
-    return freshnessOf(this.#beacons, this.#ground, this.#waitingMs ?? nowMs, nowMs)
+    this.#observeTime(nowMs)
+    return freshnessOf(this.#beacons, this.#context, this.#waitingSinceMs ?? nowMs, nowMs)
   }
 
   claim(nowMs: number): Claim | null {
-    this.#look(nowMs)
+    this.#observeTime(nowMs)
     const had = (digest: Bytes) => this.#digests.includes(toHex(digest)) || this.#hadDigest(digest)
-    return claimOf(this.#beacons, this.#ground, had, nowMs)
+    return claimOf(this.#beacons, this.#context, had, nowMs)
   }
 
-  /** The same list until something changes. */
+  /** The records to persist. Returns the same array until something changes. */
   kept(): readonly Kept[] {
-    if (this.#kept?.version !== this.#version) {
-      const acts = this.#books.flatMap((book) => book.kept())
-      const list = acts.map(({ wire, receivedMs }) => ({ wire, receivedMs }))
-      const mark = { wire: Uint8Array.of(waitingMark), receivedMs: this.#waitingMs ?? 0 }
-      const all = this.#waitingMs === null ? list : [...list, mark]
-      this.#kept = { version: this.#version, list: all }
+    if (this.#persistCache?.version !== this.#version) {
+      const records = this.#stores.flatMap((store) => store.kept())
+      const list = records.map(({ wire, receivedMs }) => ({ wire, receivedMs }))
+      const mark = { wire: Uint8Array.of(waitingMark), receivedMs: this.#waitingSinceMs ?? 0 }
+      const all = this.#waitingSinceMs === null ? list : [...list, mark]
+      this.#persistCache = { version: this.#version, list: all }
     }
-    return this.#kept.list
+    return this.#persistCache.list
   }
 
-  /** What is kept has been judged by its date before: only who may speak is asked again. */
-  restore(kept: readonly Kept[], nowMs: number): void {
-    for (const { wire, receivedMs } of kept) {
-      const heardMs = Math.min(receivedMs, nowMs)
-      if (wire.byteLength === 1 && wire[0] === waitingMark) this.#wait(heardMs)
-      else this.#restoreOne(wire, heardMs)
+  /** Loads persisted records. Roles and signatures are checked again; dates are not. */
+  restore(persisted: readonly Kept[], nowMs: number): void {
+    for (const { wire, receivedMs } of persisted) {
+      const clampedMs = Math.min(receivedMs, nowMs)
+      if (wire.byteLength === 1 && wire[0] === waitingMark) this.#startWaiting(clampedMs)
+      else this.#restoreOne(wire, clampedMs)
     }
-    // not a look yet: that beacons are waited for from now on is news to be kept
+    // Do not start the beacon wait here: it must register later as a change to persist.
     this.#nowMs = nowMs
   }
 
   views(): readonly SetView[] {
-    const held = this.#views
-    if (held?.version === this.#version && this.#nowMs <= held.untilMs) return held.list
+    const cached = this.#views
+    if (cached?.version === this.#version && this.#nowMs <= cached.untilMs) return cached.list
     this.#views = this.#makeViews()
     return this.#views.list
   }
 
-  get #books(): readonly Book<unknown>[] {
-    return [this.#brakes, this.#attests, this.#beacons, this.#endorsed]
+  get #stores(): readonly Book<unknown>[] {
+    return [this.#brakes, this.#attestations, this.#beacons, this.#endorsements]
   }
 
-  #take(book: Book<unknown>, evidence: Evidence, nowMs: number): Offer {
-    const act = book.read(evidence, nowMs)
-    if (act === null) return ignored
-    const base = { id: act.id, ref: book.refOf(act) }
-    if (book.holds(act)) return { ...duplicate, ...base }
-    if (act.tsMs > nowMs + skewMs) return this.#dateAhead(act, evidence)
-    // with its id: whoever asked for it need not ask again
-    if (act.endMs < nowMs || !book.hasRoom(act)) return { ...ignored, ...base }
-    if (!this.#verify(evidence)) return { ...rejected, id: act.id }
+  #addTo(store: Book<unknown>, evidence: Evidence, nowMs: number): Offer {
+    const record = store.read(evidence, nowMs)
+    if (record === null) return ignored
+    const base = { id: record.id, ref: store.refOf(record) }
+    if (store.holds(record)) return { ...duplicate, ...base }
+    if (record.tsMs > nowMs + skewMs) return this.#handleFutureDated(record, evidence)
+    // Include the id so that gossip does not request the record again.
+    if (record.endMs < nowMs || !store.hasRoom(record)) return { ...ignored, ...base }
+    if (!this.#verify(evidence)) return { ...rejected, id: record.id }
     this.#version++
-    if (book.add(act) === 'quiet') return { ...ignored, ...base }
+    if (store.add(record) === 'quiet') return { ...ignored, ...base }
     return { ...base, answer: 'accepted', spread: 'eager' }
   }
 
-  /** No beacon moves time; a signed one from ahead is worth an event, once (S48). */
-  #dateAhead(act: Act<unknown>, evidence: Evidence): Offer {
+  /** Ignores a future-dated record. A validly signed beacon reports clock skew, once (S48). */
+  #handleFutureDated(record: Act<unknown>, evidence: Evidence): Offer {
     if (evidence.body.tag !== 'beacon') return ignored
-    if (this.#ahead.get(act.signer) === act.idHex) return { ...ignored, id: act.id }
-    if (!this.#verify(evidence)) return { ...rejected, id: act.id }
-    this.#ahead.set(act.signer, act.idHex)
-    return { ...ignored, id: act.id, code: 'CLOCK_SKEW' }
+    if (this.#futureBeacons.get(record.signer) === record.idHex) return { ...ignored, id: record.id }
+    if (!this.#verify(evidence)) return { ...rejected, id: record.id }
+    this.#futureBeacons.set(record.signer, record.idHex)
+    return { ...ignored, id: record.id, code: 'CLOCK_SKEW' }
   }
 
   #restoreOne(wire: Bytes, receivedMs: number): void {
-    const evidence = readEvidence(wire, this.#ground.believed.network)
+    const evidence = readEvidence(wire, this.#context.believed.network)
     if (evidence === null) return
-    for (const book of this.#books) this.#restoreInto(book, evidence, receivedMs)
+    for (const store of this.#stores) this.#restoreInto(store, evidence, receivedMs)
   }
 
-  #restoreInto(book: Book<unknown>, evidence: Evidence, receivedMs: number): void {
-    const act = book.read(evidence, receivedMs)
-    if (act === null || !book.hasRoom(act) || !this.#verify(evidence)) return
-    book.add(act)
+  #restoreInto(store: Book<unknown>, evidence: Evidence, receivedMs: number): void {
+    const record = store.read(evidence, receivedMs)
+    if (record === null || !store.hasRoom(record) || !this.#verify(evidence)) return
+    store.add(record)
     this.#version++
   }
 
-  #look(nowMs: number): void {
+  #observeTime(nowMs: number): void {
     this.#nowMs = nowMs
-    if (this.#ground.beacons.size > 0 && this.#waitingMs === null) this.#wait(nowMs)
+    if (this.#context.beacons.size > 0 && this.#waitingSinceMs === null) this.#startWaiting(nowMs)
   }
 
-  #wait(sinceMs: number): void {
-    if (this.#ground.beacons.size === 0) return
-    this.#waitingMs = Math.min(this.#waitingMs ?? Infinity, sinceMs)
+  #startWaiting(sinceMs: number): void {
+    if (this.#context.beacons.size === 0) return
+    this.#waitingSinceMs = Math.min(this.#waitingSinceMs ?? Infinity, sinceMs)
     this.#version++
   }
 
-  #noteDigest(): void {
-    // without beacons nobody names a digest
-    if (this.#ground.beacons.size === 0) return
-    const hex = toHex(authorityDigest(this.#ground.believed))
+  #recordDigest(): void {
+    // Only beacons refer to digests.
+    if (this.#context.beacons.size === 0) return
+    const hex = toHex(authorityDigest(this.#context.believed))
     const others = this.#digests.filter((digest) => digest !== hex)
-    this.#digests = [...others, hex].slice(-digestsMax)
+    this.#digests = [...others, hex].slice(-maxDigests)
   }
 
-  #makeViews(): Views {
-    const told = this.#books.flatMap((book) =>
-      book.told(this.#nowMs).map((act) => ({ act, ref: book.refOf(act) }))
+  #makeViews(): ViewCache {
+    const advertised = this.#stores.flatMap((store) =>
+      store.told(this.#nowMs).map((record) => ({ act: record, ref: store.refOf(record) }))
     )
-    const sets = new Map<string, Told>()
-    for (const { act, ref } of told) {
+    const sets = new Map<string, RecordSet>()
+    for (const { act: record, ref } of advertised) {
       const name = `${ref.type} ${toHex(ref.subject)}`
       const set = sets.get(name) ?? { ref, members: [] }
-      set.members.push(act)
+      set.members.push(record)
       sets.set(name, set)
     }
-    const before = this.#views?.byName
-    const byName = new Map([...sets].map(([name, set]) => [name, viewOf(set, before?.get(name))]))
+    const previous = this.#views?.byName
+    const byName = new Map([...sets].map(([name, set]) => [name, buildView(set, previous?.get(name))]))
     const list = [...byName.values()]
-    const untilMs = Math.min(Infinity, ...told.map(({ act }) => act.endMs))
+    const untilMs = Math.min(Infinity, ...advertised.map(({ act: record }) => record.endMs))
     return { version: this.#version, untilMs, list, byName }
   }
 }
 
-interface Views {
+interface ViewCache {
   readonly version: number
-  /** The first of them is not told any more after this. */
+  /** When the first of these records expires. */
   readonly untilMs: number
   readonly list: readonly SetView[]
   readonly byName: ReadonlyMap<string, SetView>
 }
 
-interface Told {
+interface RecordSet {
   readonly ref: SetRef
   readonly members: Act<unknown>[]
 }
 
-/** The view of before where nothing changed: sums and indexes of sets are made once per view. */
-function viewOf({ ref, members }: Told, before: SetView | undefined): SetView {
+/** Reuses the previous view if unchanged, since checksums and indexes are cached per view. */
+function buildView({ ref, members }: RecordSet, previous: SetView | undefined): SetView {
   const isSame =
-    before?.count === members.length && members.every(({ id }, at) => before.members[at]?.id === id)
-  if (before !== undefined && isSame) return before
+    previous?.count === members.length && members.every(({ id }, i) => previous.members[i]?.id === id)
+  if (previous !== undefined && isSame) return previous
   const items = members.map(({ id, wire }) => ({ id, wire }))
   return { ref, count: items.length, kthRank: ones(), members: items }
 }
 
-/** Null: not a statement of this network that can be read; a file may be damaged. */
+/** Returns null for a record that is damaged or from another network. */
 function readEvidence(wire: Bytes, network: Bytes): Evidence | null {
   try {
     return decodeEvidence(wire, network)

@@ -7,145 +7,144 @@ import type { Ground } from './ground.ts'
 
 export interface AttestSaid {
   readonly release: Bytes
-  /** The release it is about, in hex. */
+  /** The release id, in hex. */
   readonly hex: string
-  /** Place of the artifact in the release. */
+  /** Index of the artifact in the release. */
   readonly index: number
-  /** What was built is what was signed. */
+  /** Whether the rebuilt tree matches the signed one. */
   readonly agrees: boolean
   readonly treeDigest: Bytes
-  /** It counts until then, in unix ms; `Infinity`: as long as its release. */
+  /** Expiry in unix ms. `Infinity`: valid as long as its release. */
   readonly untilMs: number
 }
 
-type AttestAct = Act<AttestSaid>
+type AttestationRecord = Act<AttestSaid>
 
 /**
- * What one builder says of one artifact. No later word of its builder takes a dispute back:
- * it may be that of a thief of the key. A quorum names it, or it stays (S55).
+ * One builder's attestations of one artifact. A builder cannot withdraw a dispute, as the later
+ * record might come from a stolen key; only a quorum can lift it (S55).
  */
 export interface AttestSlot {
   readonly signer: string
   readonly index: number
-  /** The newest that agrees. */
-  readonly agree: AttestAct | null
+  /** The newest matching attestation. */
+  readonly agree: AttestationRecord | null
   /** The newest dispute, and the one that lasts longest. */
-  readonly dispute: AttestAct | null
-  readonly lasting: AttestAct | null
+  readonly dispute: AttestationRecord | null
+  readonly lasting: AttestationRecord | null
 }
 
-/** An attestation that is to end by itself ends within this. */
-const termMaxMs = 90 * DAY
+/** Maximum lifetime of an attestation that has an expiry. */
+const maxTtlMs = 90 * DAY
 
 /** Attestations of the builders that the trust lists: one slot per (builder, release, artifact). */
 export class AttestBook implements Book<AttestSaid> {
-  #ground: Ground
+  #context: Ground
   /** By release, then by builder and artifact. */
   readonly #releases = new Map<string, Map<string, AttestSlot>>()
 
-  constructor(ground: Ground) {
-    this.#ground = ground
+  constructor(context: Ground) {
+    this.#context = context
   }
 
-  read(evidence: Evidence, nowMs: number): AttestAct | null {
+  read(evidence: Evidence, nowMs: number): AttestationRecord | null {
     const { body, signer, subject, stage: index, ttlS, tsS } = evidence
-    if (body.tag !== 'attest' || !this.#ground.builders.has(toHex(signer))) return null
-    const known = this.#ground.releases.get(toHex(subject))
-    const artifact = known?.body.artifacts[index]
-    if (known === undefined || artifact === undefined || ttlS * 1_000 > termMaxMs) return null
+    if (body.tag !== 'attest' || !this.#context.builders.has(toHex(signer))) return null
+    const release = this.#context.releases.get(toHex(subject))
+    const artifact = release?.body.artifacts[index]
+    if (release === undefined || artifact === undefined || ttlS * 1_000 > maxTtlMs) return null
     const treeDigest = own(body.attest.treeDigest)
     const ttlMs = ttlS === 0 ? Infinity : ttlS * 1_000
-    const said = {
-      release: known.id,
-      hex: toHex(known.id),
+    const payload = {
+      release: release.id,
+      hex: toHex(release.id),
       index,
       agrees: equal(treeDigest, artifact.treeDigest),
       treeDigest,
       untilMs: tsS * 1_000 + ttlMs
     }
-    return actOf(evidence, { said, ttlMs, receivedMs: nowMs })
+    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
   }
 
-  refOf({ said }: AttestAct): SetRef {
-    return { type: 48, subject: said.release.slice(0, 8), a: 0, b: 0, c: 0 }
+  refOf({ said: payload }: AttestationRecord): SetRef {
+    return { type: 48, subject: payload.release.slice(0, 8), a: 0, b: 0, c: 0 }
   }
 
-  holds(act: AttestAct): boolean {
-    return actsOf(this.#slot(act)).some(({ idHex }) => idHex === act.idHex)
+  holds(record: AttestationRecord): boolean {
+    return actsOf(this.#slot(record)).some(({ idHex }) => idHex === record.idHex)
   }
 
-  hasRoom(act: AttestAct): boolean {
-    return actsOf(merged(this.#slot(act), act)).includes(act)
+  hasRoom(record: AttestationRecord): boolean {
+    return actsOf(merge(this.#slot(record), record)).includes(record)
   }
 
-  add(act: AttestAct): 'news' | 'quiet' {
-    const slots = this.#releases.get(act.said.hex) ?? new Map<string, AttestSlot>()
-    slots.set(nameOf(act), merged(this.#slot(act), act))
-    this.#releases.set(act.said.hex, slots)
+  add(record: AttestationRecord): 'news' | 'quiet' {
+    const slots = this.#releases.get(record.said.hex) ?? new Map<string, AttestSlot>()
+    slots.set(slotKey(record), merge(this.#slot(record), record))
+    this.#releases.set(record.said.hex, slots)
     return 'news'
   }
 
-  setGround(ground: Ground): void {
-    this.#ground = ground
-    const held = new Set([...ground.releases.values()].map(({ id }) => toHex(id)))
+  setGround(context: Ground): void {
+    this.#context = context
+    const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
     for (const [hex, slots] of this.#releases) {
-      if (!held.has(hex)) this.#releases.delete(hex)
-      for (const [name, { signer }] of slots) if (!ground.builders.has(signer)) slots.delete(name)
+      if (!releaseIds.has(hex)) this.#releases.delete(hex)
+      for (const [name, { signer }] of slots) if (!context.builders.has(signer)) slots.delete(name)
     }
   }
 
-  /** Slots of one artifact of a release. */
   slotsOf(hex: string, index: number): readonly AttestSlot[] {
     const slots = this.#releases.get(hex)
     return slots === undefined ? [] : [...slots.values()].filter((slot) => slot.index === index)
   }
 
-  told(nowMs: number): readonly AttestAct[] {
+  told(nowMs: number): readonly AttestationRecord[] {
     return this.kept().filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly AttestAct[] {
+  kept(): readonly AttestationRecord[] {
     return [...this.#releases.values()].flatMap((slots) => [...slots.values()].flatMap(actsOf))
   }
 
-  #slot(act: AttestAct): AttestSlot {
-    const held = this.#releases.get(act.said.hex)?.get(nameOf(act))
-    const { signer, said } = act
-    return held ?? { signer, index: said.index, agree: null, dispute: null, lasting: null }
+  #slot(record: AttestationRecord): AttestSlot {
+    const existing = this.#releases.get(record.said.hex)?.get(slotKey(record))
+    const { signer, said: payload } = record
+    return existing ?? { signer, index: payload.index, agree: null, dispute: null, lasting: null }
   }
 }
 
-/** Each place takes the greatest of what it has seen, so that the order of hearing is nothing. */
-function merged(slot: AttestSlot, act: AttestAct): AttestSlot {
-  if (act.said.agrees) return { ...slot, agree: greater(slot.agree, act, newer) }
+/** Each field keeps the maximum seen, which makes the result independent of arrival order. */
+function merge(slot: AttestSlot, record: AttestationRecord): AttestSlot {
+  if (record.said.agrees) return { ...slot, agree: greater(slot.agree, record, bySeq) }
   return {
     ...slot,
-    dispute: greater(slot.dispute, act, newer),
-    lasting: greater(slot.lasting, act, longer)
+    dispute: greater(slot.dispute, record, bySeq),
+    lasting: greater(slot.lasting, record, byExpiry)
   }
 }
 
-type Compare = (a: AttestAct, b: AttestAct) => number
+type Compare = (a: AttestationRecord, b: AttestationRecord) => number
 
-function greater(held: AttestAct | null, act: AttestAct, compare: Compare): AttestAct {
-  return held === null || compare(act, held) > 0 ? act : held
+function greater(existing: AttestationRecord | null, record: AttestationRecord, compare: Compare): AttestationRecord {
+  return existing === null || compare(record, existing) > 0 ? record : existing
 }
 
-/** Of equal ones the smaller id. */
-function newer(a: AttestAct, b: AttestAct): number {
+/** Compares by sequence number; the smaller id wins a tie. */
+function bySeq(a: AttestationRecord, b: AttestationRecord): number {
   return a.seq - b.seq || (a.idHex < b.idHex ? 1 : a.idHex > b.idHex ? -1 : 0)
 }
 
-function longer(a: AttestAct, b: AttestAct): number {
+function byExpiry(a: AttestationRecord, b: AttestationRecord): number {
   const [endA, endB] = [a.said.untilMs, b.said.untilMs]
-  return endA === endB ? newer(a, b) : endA > endB ? 1 : -1
+  return endA === endB ? bySeq(a, b) : endA > endB ? 1 : -1
 }
 
-/** The statements of a slot, each once. */
-export function actsOf({ agree, dispute, lasting }: AttestSlot): readonly AttestAct[] {
-  return [agree, dispute, lasting === dispute ? null : lasting].filter((act) => act !== null)
+/** The distinct records of a slot. */
+export function actsOf({ agree, dispute, lasting }: AttestSlot): readonly AttestationRecord[] {
+  return [agree, dispute, lasting === dispute ? null : lasting].filter((record) => record !== null)
 }
 
-function nameOf({ signer, said }: AttestAct): string {
-  return `${signer} ${said.index}`
+function slotKey({ signer, said: payload }: AttestationRecord): string {
+  return `${signer} ${payload.index}`
 }

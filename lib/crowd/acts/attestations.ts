@@ -6,24 +6,24 @@ import type { Attestations, Dispute } from './types.ts'
 const none: Attestations = { organisations: [], builders: [], conflicts: [] }
 
 export interface Artifact {
-  /** The release, in hex. */
+  /** The release id, in hex. */
   readonly hex: string
-  /** Place of the artifact in it, from 0. */
+  /** Index of the artifact in the release. */
   readonly index: number
 }
 
-/** Who built the signed tree of one artifact, and who another one (S54, S55, S56). */
+/** Lists the builders that reproduced an artifact and those that dispute it (S54, S55, S56). */
 export function attestationsOf(
-  book: AttestBook,
-  ground: Ground,
+  store: AttestBook,
+  context: Ground,
   { hex, index }: Artifact,
   nowMs: number
 ): Attestations {
-  const slots = book.slotsOf(hex, index)
+  const slots = store.slotsOf(hex, index)
   if (slots.length === 0) return none
-  const conflicts = slots.flatMap((slot) => disputesOf(slot, ground, nowMs))
-  const agreeing = slots.filter((slot) => isAgreed(slot, ground, nowMs))
-  const members = agreeing.flatMap(({ signer }) => ground.builders.get(signer) ?? [])
+  const conflicts = slots.flatMap((slot) => openDisputes(slot, context, nowMs))
+  const agreeing = slots.filter((slot) => isAgreed(slot, context, nowMs))
+  const members = agreeing.flatMap(({ signer }) => context.builders.get(signer) ?? [])
   const organisations = new Set(members.map(({ organisation, label }) => organisation ?? label))
   return {
     organisations: [...organisations].toSorted(),
@@ -32,22 +32,22 @@ export function attestationsOf(
   }
 }
 
-function disputesOf(slot: AttestSlot, ground: Ground, nowMs: number): readonly Dispute[] {
-  const member = ground.builders.get(slot.signer)
+function openDisputes(slot: AttestSlot, context: Ground, nowMs: number): readonly Dispute[] {
+  const member = context.builders.get(slot.signer)
   if (member === undefined) return []
   const { label, organisation } = member
   return actsOf(slot)
-    .filter(({ said }) => !said.agrees && nowMs < said.untilMs)
-    .filter(({ id }) => !isLifted(ground.believed, id))
-    .map(({ id, said }) => {
-      return { id, label, organisation: organisation ?? label, treeDigest: said.treeDigest }
+    .filter(({ said: payload }) => !payload.agrees && nowMs < payload.untilMs)
+    .filter(({ id }) => !isLifted(context.believed, id))
+    .map(({ id, said: payload }) => {
+      return { id, label, organisation: organisation ?? label, treeDigest: payload.treeDigest }
     })
 }
 
-/** The newest word of the builder is that it built the signed tree; both at once say nothing. */
-function isAgreed(slot: AttestSlot, ground: Ground, nowMs: number): boolean {
+/** Whether the builder's newest record is a match. One that ties with a dispute does not count. */
+function isAgreed(slot: AttestSlot, context: Ground, nowMs: number): boolean {
   const { agree, dispute } = slot
   if (agree === null || nowMs >= agree.said.untilMs) return false
-  if (disputesOf(slot, ground, nowMs).length > 0) return false
+  if (openDisputes(slot, context, nowMs).length > 0) return false
   return dispute === null || nowMs >= dispute.said.untilMs || agree.seq > dispute.seq
 }

@@ -5,77 +5,76 @@ import type { SetRef } from '../ports.ts'
 import { actOf, own, proofOf, type Act, type Book } from './act.ts'
 import type { Ground } from './ground.ts'
 
-type BeaconAct = Act<Beacon>
+type BeaconRecord = Act<Beacon>
 
-/** A beacon says something for a day at most. */
-const termMaxMs = DAY
-/** Numbers kept per key: the newest, and what it falls back to when that contradicts itself. */
-const seqsMax = 4
+const maxTtlMs = DAY
+/** Sequence numbers kept per key: the newest, plus fallbacks in case it is used twice. */
+const maxSeqsPerKey = 4
 
-/** What one seq of a key was used for; two statements contradict each other and say nothing. */
+/** A key's beacons with one sequence number. If there are two, neither counts. */
 interface Entry {
   readonly seq: number
-  readonly acts: readonly BeaconAct[]
+  readonly acts: readonly BeaconRecord[]
 }
 
-/** The newest words of each beacon key. A seq that is not higher moves nothing (S38). */
+/** The newest beacons of each key. Replaying an older sequence number has no effect (S38). */
 export class BeaconBook implements Book<Beacon> {
-  #ground: Ground
+  #context: Ground
   /** By key, the highest seq first. */
   readonly #keys = new Map<string, readonly Entry[]>()
 
-  constructor(ground: Ground) {
-    this.#ground = ground
+  constructor(context: Ground) {
+    this.#context = context
   }
 
-  read(evidence: Evidence, nowMs: number): BeaconAct | null {
+  read(evidence: Evidence, nowMs: number): BeaconRecord | null {
     const { body, signer, ttlS } = evidence
-    if (body.tag !== 'beacon' || !this.#ground.beacons.has(toHex(signer))) return null
-    const ttlMs = ttlS === 0 ? termMaxMs : ttlS * 1_000
-    if (ttlMs > termMaxMs) return null
+    if (body.tag !== 'beacon' || !this.#context.beacons.has(toHex(signer))) return null
+    const ttlMs = ttlS === 0 ? maxTtlMs : ttlS * 1_000
+    if (ttlMs > maxTtlMs) return null
     const { trustVersion, trustId, digest } = body.beacon
-    const said = { trustVersion, trustId: own(trustId), digest: own(digest) }
-    return actOf(evidence, { said, ttlMs, receivedMs: nowMs })
+    const payload = { trustVersion, trustId: own(trustId), digest: own(digest) }
+    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
   }
 
   refOf(): SetRef {
     return { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
   }
 
-  holds(act: BeaconAct): boolean {
-    const entry = this.#entries(act.signer).find(({ seq }) => seq === act.seq)
-    return entry?.acts.some(({ idHex }) => idHex === act.idHex) ?? false
+  holds(record: BeaconRecord): boolean {
+    const entry = this.#entries(record.signer).find(({ seq }) => seq === record.seq)
+    return entry?.acts.some(({ idHex }) => idHex === record.idHex) ?? false
   }
 
-  hasRoom(act: BeaconAct): boolean {
-    return merged(this.#entries(act.signer), act).some(({ acts }) => acts.includes(act))
+  hasRoom(record: BeaconRecord): boolean {
+    return merge(this.#entries(record.signer), record).some(({ acts }) => acts.includes(record))
   }
 
-  add(act: BeaconAct): 'news' | 'quiet' {
-    const highest = this.#entries(act.signer)[0]?.seq ?? -1
-    this.#keys.set(act.signer, merged(this.#entries(act.signer), act))
-    // what is behind is kept to fall back to, and is no news to anybody
-    return act.seq < highest ? 'quiet' : 'news'
+  add(record: BeaconRecord): 'news' | 'quiet' {
+    const highest = this.#entries(record.signer)[0]?.seq ?? -1
+    this.#keys.set(record.signer, merge(this.#entries(record.signer), record))
+    // An older beacon is kept as a fallback but not relayed.
+    return record.seq < highest ? 'quiet' : 'news'
   }
 
-  setGround(ground: Ground): void {
-    this.#ground = ground
+  setGround(context: Ground): void {
+    this.#context = context
     for (const signer of this.#keys.keys()) {
-      if (!ground.beacons.has(signer)) this.#keys.delete(signer)
+      if (!context.beacons.has(signer)) this.#keys.delete(signer)
     }
   }
 
-  /** What a key said, newest first; a seq used twice counts for nothing. */
-  saidBy(signer: string): readonly BeaconAct[] {
+  /** A key's beacons, newest first, omitting sequence numbers that were used twice. */
+  saidBy(signer: string): readonly BeaconRecord[] {
     return this.#entries(signer).flatMap(({ acts }) => (acts.length === 1 ? acts : []))
   }
 
-  told(nowMs: number): readonly BeaconAct[] {
+  told(nowMs: number): readonly BeaconRecord[] {
     const newest = [...this.#keys.values()].flatMap(([entry]) => entry?.acts ?? [])
     return newest.filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly BeaconAct[] {
+  kept(): readonly BeaconRecord[] {
     return [...this.#keys.values()].flatMap((entries) => entries.flatMap(({ acts }) => acts))
   }
 
@@ -84,9 +83,9 @@ export class BeaconBook implements Book<Beacon> {
   }
 }
 
-function merged(entries: readonly Entry[], act: BeaconAct): readonly Entry[] {
-  const same = entries.find(({ seq }) => seq === act.seq)
-  const entry = { seq: act.seq, acts: proofOf([...(same?.acts ?? []), act]) }
-  const others = entries.filter(({ seq }) => seq !== act.seq)
-  return [entry, ...others].toSorted((a, b) => b.seq - a.seq).slice(0, seqsMax)
+function merge(entries: readonly Entry[], record: BeaconRecord): readonly Entry[] {
+  const same = entries.find(({ seq }) => seq === record.seq)
+  const entry = { seq: record.seq, acts: proofOf([...(same?.acts ?? []), record]) }
+  const others = entries.filter(({ seq }) => seq !== record.seq)
+  return [entry, ...others].toSorted((a, b) => b.seq - a.seq).slice(0, maxSeqsPerKey)
 }

@@ -8,93 +8,93 @@ import type { Ground } from './ground.ts'
 import type { Endorsement } from './types.ts'
 
 export interface EndorseSaid {
-  /** First eight bytes of the release id, and all of it in hex. */
+  /** The first eight bytes of the release id; `hex` is the full id. */
   readonly subject: Uint8Array
   readonly hex: string
   readonly given: boolean
-  /** It counts until then, in unix ms; `Infinity`: as long as its release. */
+  /** Expiry in unix ms. `Infinity`: valid as long as its release. */
   readonly untilMs: number
 }
 
-type EndorseAct = Act<EndorseSaid>
+type EndorsementRecord = Act<EndorseSaid>
 
 /**
- * What the one key says that the policy of a release names: its statement of the highest number.
- * Two of one number contradict each other, and it has said nothing.
+ * Stores the highest-numbered record from the endorser named in each release's policy. If two
+ * records share that number, neither counts.
  */
 export class EndorseBook implements Book<EndorseSaid> {
-  #ground: Ground
-  readonly #said = new Map<string, readonly EndorseAct[]>()
+  #context: Ground
+  readonly #byRelease = new Map<string, readonly EndorsementRecord[]>()
 
-  constructor(ground: Ground) {
-    this.#ground = ground
+  constructor(context: Ground) {
+    this.#context = context
   }
 
-  read(evidence: Evidence, nowMs: number): EndorseAct | null {
+  read(evidence: Evidence, nowMs: number): EndorsementRecord | null {
     const { body, signer, subject, ttlS, tsS } = evidence
-    const known = this.#ground.releases.get(toHex(subject))
-    if (body.tag !== 'endorse' || known === undefined) return null
-    const endorser = endorserOf(known.body.policy.ext)
+    const release = this.#context.releases.get(toHex(subject))
+    if (body.tag !== 'endorse' || release === undefined) return null
+    const endorser = endorserOf(release.body.policy.ext)
     if (typeof endorser === 'string' || !equal(endorser.key, signer)) return null
-    if (!equal(body.endorse.release, known.id)) return null
+    if (!equal(body.endorse.release, release.id)) return null
     const ttlMs = ttlS === 0 ? Infinity : ttlS * SECOND
-    const said = {
-      subject: own(known.id.subarray(0, 8)),
-      hex: toHex(known.id),
+    const payload = {
+      subject: own(release.id.subarray(0, 8)),
+      hex: toHex(release.id),
       given: body.endorse.given,
       untilMs: tsS * SECOND + ttlMs
     }
-    return actOf(evidence, { said, ttlMs, receivedMs: nowMs })
+    return actOf(evidence, { said: payload, ttlMs, receivedMs: nowMs })
   }
 
-  refOf({ said }: EndorseAct): SetRef {
-    return { type: 52, subject: said.subject, a: 0, b: 0, c: 0 }
+  refOf({ said: payload }: EndorsementRecord): SetRef {
+    return { type: 52, subject: payload.subject, a: 0, b: 0, c: 0 }
   }
 
-  holds({ said, idHex }: EndorseAct): boolean {
-    return this.#saidOf(said.hex).some((act) => act.idHex === idHex)
+  holds({ said: payload, idHex }: EndorsementRecord): boolean {
+    return this.#recordsFor(payload.hex).some((record) => record.idHex === idHex)
   }
 
-  hasRoom(act: EndorseAct): boolean {
-    return newest([...this.#saidOf(act.said.hex), act]).includes(act)
+  hasRoom(record: EndorsementRecord): boolean {
+    return newest([...this.#recordsFor(record.said.hex), record]).includes(record)
   }
 
-  add(act: EndorseAct): 'news' {
-    this.#said.set(act.said.hex, newest([...this.#saidOf(act.said.hex), act]))
+  add(record: EndorsementRecord): 'news' {
+    this.#byRelease.set(record.said.hex, newest([...this.#recordsFor(record.said.hex), record]))
     return 'news'
   }
 
-  setGround(ground: Ground): void {
-    this.#ground = ground
-    const held = new Set([...ground.releases.values()].map(({ id }) => toHex(id)))
-    for (const hex of this.#said.keys()) if (!held.has(hex)) this.#said.delete(hex)
+  setGround(context: Ground): void {
+    this.#context = context
+    const releaseIds = new Set([...context.releases.values()].map(({ id }) => toHex(id)))
+    for (const hex of this.#byRelease.keys()) if (!releaseIds.has(hex)) this.#byRelease.delete(hex)
   }
 
-  told(nowMs: number): readonly EndorseAct[] {
+  told(nowMs: number): readonly EndorsementRecord[] {
     return this.kept().filter(({ endMs }) => nowMs <= endMs)
   }
 
-  kept(): readonly EndorseAct[] {
-    return [...this.#said.values()].flat()
+  kept(): readonly EndorsementRecord[] {
+    return [...this.#byRelease.values()].flat()
   }
 
-  /** How the one who must endorse a release stands to it now. */
+  /** The endorsement status of a release at `nowMs`. */
   endorsement(hex: string, nowMs: number): Endorsement {
-    const [act, other] = this.#saidOf(hex)
-    if (act === undefined) return { state: 'missing', untilMs: null }
+    const [record, other] = this.#recordsFor(hex)
+    if (record === undefined) return { state: 'missing', untilMs: null }
     if (other !== undefined) return { state: 'contradicts', untilMs: null }
-    const { given, untilMs } = act.said
+    const { given, untilMs } = record.said
     const until = untilMs === Infinity ? null : untilMs
     if (!given) return { state: 'taken-back', untilMs: null }
     return { state: nowMs < untilMs ? 'given' : 'over', untilMs: until }
   }
 
-  #saidOf(hex: string): readonly EndorseAct[] {
-    return this.#said.get(hex) ?? []
+  #recordsFor(hex: string): readonly EndorsementRecord[] {
+    return this.#byRelease.get(hex) ?? []
   }
 }
 
-function newest(acts: readonly EndorseAct[]): readonly EndorseAct[] {
-  const seq = Math.max(...acts.map((act) => act.seq))
-  return proofOf(acts.filter((act) => act.seq === seq))
+function newest(records: readonly EndorsementRecord[]): readonly EndorsementRecord[] {
+  const seq = Math.max(...records.map((record) => record.seq))
+  return proofOf(records.filter((record) => record.seq === seq))
 }

@@ -4,39 +4,39 @@ import type { Believed } from '../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { countSigners, membersOf } from '../../trust/belief/quorum.ts'
 
-/** Who may act, and on what, read from one belief. */
+/** The role keys, thresholds and releases of a trust state, indexed for checking evidence. */
 export interface Ground {
   readonly believed: Believed
-  /** Members of the current trust by the hex of their keys: a key it drops says nothing more. */
+  /** Members of the current trust, by hex key. */
   readonly builders: ReadonlyMap<string, Member>
   readonly brakers: ReadonlyMap<string, Member>
   readonly beacons: ReadonlyMap<string, Member>
-  /** Different keys that must brake before it acts, and that must be heard to be fresh. */
+  /** Distinct keys required for a brake to take effect, and for the state to be fresh. */
   readonly brakesNeeded: number
   readonly beaconsNeeded: number
-  /** Releases by the subject of evidence about them: the first 16 bytes of the id, in hex. */
+  /** Releases by evidence subject: the first 16 bytes of the id, in hex. */
   readonly releases: ReadonlyMap<string, KnownRelease>
 }
 
-export function groundOf(believed: Believed): Ground {
+export function groundOf(trustState: Believed): Ground {
   return {
-    believed,
-    builders: roleOf(believed, 'build'),
-    brakers: roleOf(believed, 'brake'),
-    beacons: roleOf(believed, 'beacon'),
-    brakesNeeded: needOf(believed, 'brake'),
-    beaconsNeeded: needOf(believed, 'beacon'),
-    releases: new Map(releasesOf(believed).map((known) => [subjectOf(known), known]))
+    believed: trustState,
+    builders: membersByKey(trustState, 'build'),
+    brakers: membersByKey(trustState, 'brake'),
+    beacons: membersByKey(trustState, 'beacon'),
+    brakesNeeded: threshold(trustState, 'brake'),
+    beaconsNeeded: threshold(trustState, 'beacon'),
+    releases: new Map(settledReleases(trustState).map((release) => [subjectOf(release), release]))
   }
 }
 
 /**
- * Releases that had their quorum once. One that waits for the signatures of a new trust keeps what
- * was said of it (S91); drafts have nothing said of them yet.
+ * Releases that have ever reached their quorum, so that one awaiting signatures under a new trust
+ * keeps its evidence (S91). Drafts are excluded.
  */
-function releasesOf({ releases, held }: Believed): readonly KnownRelease[] {
-  const settled = [...held.values()].flatMap(({ any, settled: was }) =>
-    any.tag === 'release' && was ? [any.known] : []
+function settledReleases({ releases, held }: Believed): readonly KnownRelease[] {
+  const settled = [...held.values()].flatMap(({ any, settled: isSettled }) =>
+    any.tag === 'release' && isSettled ? [any.known] : []
   )
   return [...settled, ...releases]
 }
@@ -45,11 +45,11 @@ function subjectOf({ id }: KnownRelease): string {
   return toHex(id.subarray(0, 16))
 }
 
-function roleOf({ trust }: Believed, role: RoleName): ReadonlyMap<string, Member> {
+function membersByKey({ trust }: Believed, role: RoleName): ReadonlyMap<string, Member> {
   const members = trust === null ? [] : membersOf(trust.body, role)
   return new Map(members.map((member) => [toHex(member.key), member]))
 }
 
-function needOf({ trust }: Believed, role: RoleName): number {
+function threshold({ trust }: Believed, role: RoleName): number {
   return trust === null ? 1 : countSigners(trust.body, role, { signers: [] }).need
 }

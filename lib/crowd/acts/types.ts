@@ -1,38 +1,39 @@
+/** Result types of the queries on role evidence. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Brake } from '../../records/evidence/evidence.ts'
 
-/** A brake in force on a release, as people are shown it. Times in unix ms. */
+/** An active brake, as shown to operators. Times are in unix ms. */
 export interface BrakeView {
   readonly id: Bytes
   readonly key: Bytes
-  /** Of the key, in the current trust. */
+  /** The key's label in the current trust. */
   readonly label: string
-  /** When this node heard it: a brake runs from there, whatever its date. */
+  /** A brake runs from its receipt on this node, regardless of its signed date. */
   readonly receivedMs: number
   readonly untilMs: number
   readonly reason: Brake['reason']
   readonly note: string
 }
 
-/** What brakes do to one release now. */
+/** The current effect of brakes on one release. */
 export interface Brakes {
-  /** One per key, by label. */
+  /** Active brakes, one per key, sorted by label. */
   readonly live: readonly BrakeView[]
-  /** Whether live ones of as many keys as the role asks for stop the rollout. */
+  /** Whether enough keys are braking to stop the rollout. */
   readonly acts: boolean
-  /** When they stop acting; null if they do not act. */
+  /** When the rollout is released again, or null if it is not stopped. */
   readonly untilMs: number | null
-  /** When brakes last stopped acting by themselves: the stage bakes again from there. */
+  /** When brakes last expired. The stage's bake restarts from this time. */
   readonly lastEndMs: number | null
 }
 
-/** What builders say about one artifact of a release. */
+/** The builders' results for one artifact of a release. */
 export interface Attestations {
-  /** That built the signed tree: sorted, each once, whatever the number of its keys (S54). */
+  /** Distinct organisations that reproduced the signed tree, sorted (S54). */
   readonly organisations: readonly string[]
-  /** Labels of the builders behind them, sorted. */
+  /** Labels of their builders, sorted. */
   readonly builders: readonly string[]
-  /** Other trees than the signed one, until a resume names them by id (S55). */
+  /** Builds that produced a different tree and have not been lifted by a resume (S55). */
   readonly conflicts: readonly Dispute[]
 }
 
@@ -43,16 +44,16 @@ export interface Dispute {
   readonly treeDigest: Bytes
 }
 
-/** How the one key outside of the trust stands to a release whose policy names it. */
+/** The decision of the external key that a release's policy names as its endorser. */
 export interface Endorsement {
   readonly state: 'missing' | 'given' | 'over' | 'taken-back' | 'contradicts'
-  /** When it ends, or ended; null: as long as the release. */
+  /** Expiry time, or null if there is none. */
   readonly untilMs: number | null
 }
 
 /**
- * How old the newest word of the beacons is. `none`: the trust lists no beacon. `ageMs` is null
- * where too few of them were ever heard; `sinceMs` is when the age counts from.
+ * The age of the newest beacons; `none` if the trust lists no beacon keys. `ageMs` is null if too
+ * few keys have been heard. `sinceMs` is the time from which the age is measured.
  */
 export type Freshness =
   | { readonly state: 'none' }
@@ -62,15 +63,15 @@ export type Freshness =
       readonly sinceMs: number
     }
 
-/** What fresh beacons name and this node never had. It can make nodes wait, and no more. */
+/** A state that fresh beacons report and this node never had. It can only delay the node. */
 export interface Claim {
-  /** A trust, or else a digest of what is believed. */
+  /** Whether a trust is missing, or only the state digest is unknown. */
   readonly code: 'TRUST_WITHHELD' | 'WITHHELD'
   /** Labels of the beacons, sorted. */
   readonly by: readonly string[]
-  /** More than half of the listed beacons say so: only then nodes wait (S39, S40). */
+  /** More than half of the beacon keys report it. Only then does the node wait (S39, S40). */
   readonly majority: boolean
-  /** One of them said so twice in a row. */
+  /** At least one key has reported it twice in a row. */
   readonly alarm: boolean
   readonly trustVersion: number
   readonly trustId: Bytes
@@ -78,8 +79,8 @@ export interface Claim {
 }
 
 /**
- * A thing to be kept over a restart, opaque to its keeper. `wire` is an evidence statement, or one
- * single byte that carries since when beacons are waited for.
+ * An opaque record to persist across restarts. `wire` is encoded evidence, or a one-byte marker
+ * whose `receivedMs` is the start of the wait for beacons.
  */
 export interface Kept {
   readonly wire: Bytes

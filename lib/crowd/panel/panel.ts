@@ -20,49 +20,49 @@ import {
   type VoteSaid
 } from './votes.ts'
 
-/** A word that may be taken in once its signature holds. */
+/** An eligible record that can be added once its signature is verified. */
 export interface Heard {
   readonly ref: SetRef
   readonly holds: (idHex: string) => boolean
   readonly add: (id: Bytes) => boolean
 }
 
-/** What is said of one release before any node cuts over: shadows, and votes of operators. */
+/** The evidence gathered on one release before any cutover: shadow results and operator votes. */
 export class Panel {
   rollout: Rollout
   readonly #shadows = new Voices<ShadowSaid>(shadowsMax)
   readonly #votes = new Voices<VoteSaid>(votersMax)
-  #isShut = false
-  #terms = { of: 1, endMs: 0 }
-  #counted: { readonly version: number; readonly votes: Votes } | null = null
-  #read: { readonly version: number; readonly shadows: Shadows } | null = null
+  #isEvicted = false
+  #voteTerms = { of: 1, endMs: 0 }
+  #votesCache: { readonly version: number; readonly votes: Votes } | null = null
+  #shadowsCache: { readonly version: number; readonly shadows: Shadows } | null = null
 
   constructor(rollout: Rollout) {
     this.rollout = rollout
   }
 
-  /** Belief has changed: a second resume of one number may leave more time to vote. */
-  setRollout(believed: Believed, rollout: Rollout): void {
+  /** Applies a new trust state. A second resume with the same number may extend the vote. */
+  setRollout(trustState: Believed, rollout: Rollout): void {
     this.rollout = rollout
-    this.#terms = { of: weightOf(rollout), endMs: votesEndMs(believed, rollout) }
-    this.#counted = null
+    this.#voteTerms = { of: weightOf(rollout), endMs: votesEndMs(trustState, rollout) }
+    this.#votesCache = null
   }
 
-  /** Null: it counts for nothing, whoever signed it. */
+  /** Returns null if the record is ineligible. Does not verify the signature. */
   read(evidence: Evidence, seat: PoolSeat): Heard | null {
     const { body } = evidence
-    if (this.#isShut || this.rollout.excluded.has(toHex(evidence.signer))) return null
+    if (this.#isEvicted || this.rollout.excluded.has(toHex(evidence.signer))) return null
     if (body.tag === 'vote') return this.#readVote(evidence, seat)
     return body.tag === 'outcome' ? this.#readShadow(evidence, seat) : null
   }
 
   shadows(): Shadows {
     const { version } = this.#shadows
-    if (this.#read?.version !== version) {
+    if (this.#shadowsCache?.version !== version) {
       const shadows = readShadows(this.#shadows.all, this.rollout.policy.others.first)
-      this.#read = { version, shadows }
+      this.#shadowsCache = { version, shadows }
     }
-    return this.#read.shadows
+    return this.#shadowsCache.shadows
   }
 
   lacksShadow(rank: U64): boolean {
@@ -71,23 +71,23 @@ export class Panel {
 
   votes(): Votes {
     const { version } = this.#votes
-    if (this.#counted?.version !== version) {
-      this.#counted = { version, votes: countVotes(this.#votes.all, this.#terms) }
+    if (this.#votesCache?.version !== version) {
+      this.#votesCache = { version, votes: countVotes(this.#votes.all, this.#voteTerms) }
     }
-    return this.#counted.votes
+    return this.#votesCache.votes
   }
 
-  /** All that was said here. Once it had to go none of it comes back. */
+  /** All records as one evictable unit. After eviction no more are accepted. */
   load(): Load {
     const drop = (): void => {
-      this.#isShut = true
+      this.#isEvicted = true
       this.#shadows.clear()
       this.#votes.clear()
     }
     return { bytes: this.#shadows.bytes + this.#votes.bytes, drop }
   }
 
-  keep(isSeated: (voice: Pick<Voice<unknown>, 'hex' | 'key'>) => boolean): void {
+  keep(isSeated: (signer: Pick<Voice<unknown>, 'hex' | 'key'>) => boolean): void {
     this.#shadows.keep(isSeated)
     this.#votes.keep(isSeated)
   }
@@ -96,7 +96,7 @@ export class Panel {
     return [this.#shadows.view(this.#refOf('shadow')), this.#votes.view(this.#refOf('vote'))]
   }
 
-  /** A node of the first stage, by its hash: nobody else's shadow is looked at (S58). */
+  /** Only shadow results from nodes drawn for the first stage count (S58). */
   #readShadow(evidence: Evidence, seat: PoolSeat): Heard | null {
     const { body, signer } = evidence
     const { lottery, bands, reportersBeforeMs } = this.rollout
@@ -105,42 +105,42 @@ export class Panel {
     const rank = placeOf(lottery.seed, signer)
     const place = { u: rank, who: whoOf(stratum), lag: lagIn(this.rollout, seat) }
     if (armOf(bands, 1, place) !== 'treated') return null
-    const said = { result, cause, operator: seat.operator }
-    return heardBy(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, said })
+    const payload = { result, cause, operator: seat.operator }
+    return toCandidate(this.#shadows, evidence, { ref: this.#refOf('shadow'), rank, said: payload })
   }
 
-  /** By a slot with the right to vote that is older than the release, and in time. */
+  /** A vote must be on time and come from a slot that may vote and predates the release. */
   #readVote(evidence: Evidence, seat: PoolSeat): Heard | null {
     const { body, signer, seq, tsS } = evidence
     const { lottery, votersBeforeMs, policy } = this.rollout
     if (body.tag !== 'vote' || policy.others.votesNeedPpm === 0) return null
     if (seat.mayVote !== true || seat.issuedMs >= votersBeforeMs) return null
-    if (seq < 1 || seq > votesPerSlotMax || tsS * SECOND > this.#terms.endMs) return null
+    if (seq < 1 || seq > votesPerSlotMax || tsS * SECOND > this.#voteTerms.endMs) return null
     const { weight = 1, operator } = seat
     const { choice, reason } = body.vote
     const rank = verdictRank(lottery, signer)
-    const said = { choice, reason, weight, operator }
-    return heardBy(this.#votes, evidence, { ref: this.#refOf('vote'), rank, said })
+    const payload = { choice, reason, weight, operator }
+    return toCandidate(this.#votes, evidence, { ref: this.#refOf('vote'), rank, said: payload })
   }
 
-  #refOf(what: 'shadow' | 'vote'): SetRef {
+  #refOf(kind: 'shadow' | 'vote'): SetRef {
     const { id, resume } = this.rollout
-    const place = what === 'shadow' ? { type: 32, b: 1 } : { type: 49, b: 0 }
+    const place = kind === 'shadow' ? { type: 32, b: 1 } : { type: 49, b: 0 }
     return { ...place, subject: id.slice(0, 8), a: resume, c: 0 }
   }
 }
 
-function heardBy<T>(
-  voices: Voices<T>,
+function toCandidate<T>(
+  records: Voices<T>,
   evidence: Evidence,
-  it: { readonly ref: SetRef; readonly rank: U64; readonly said: T }
+  details: { readonly ref: SetRef; readonly rank: U64; readonly said: T }
 ): Heard | null {
   const hex = toHex(evidence.signer)
-  const { ref, rank, said } = it
-  if (!voices.hasRoom({ hex, rank, seq: evidence.seq })) return null
+  const { ref, rank, said: payload } = details
+  if (!records.hasRoom({ hex, rank, seq: evidence.seq })) return null
   return {
     ref,
-    holds: (idHex) => voices.holds(hex, idHex),
-    add: (id) => voices.add(evidence, { id, rank, said })
+    holds: (idHex) => records.holds(hex, idHex),
+    add: (id) => records.add(evidence, { id, rank, said: payload })
   }
 }

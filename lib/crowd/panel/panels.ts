@@ -11,84 +11,84 @@ import { Panel } from './panel.ts'
 import { noShadows, type Shadows } from './shadows.ts'
 import type { Votes } from './votes.ts'
 
-interface Speaker {
+interface Signer {
   readonly hex: string
   readonly key: Bytes
 }
 
 export interface PanelsOptions {
   readonly verify: (evidence: Evidence) => boolean
-  readonly isSeated: (speaker: Speaker) => boolean
+  readonly isSeated: (signer: Signer) => boolean
 }
 
-/** A panel per rollout; a resume begins a new one, like all that is said of a rollout. */
+/** Holds the shadow results and votes of every rollout. A resume starts with none. */
 export class Panels {
-  readonly #options: PanelsOptions
-  #panels = new Map<string, Panel>()
+  readonly #deps: PanelsOptions
+  #byRelease = new Map<string, Panel>()
   #bySubject = new Map<string, Panel>()
 
-  constructor(believed: Believed, options: PanelsOptions) {
-    this.#options = options
-    this.setBelieved(believed)
+  constructor(trustState: Believed, deps: PanelsOptions) {
+    this.#deps = deps
+    this.setBelieved(trustState)
   }
 
-  setBelieved(believed: Believed): void {
-    const panels = new Map<string, Panel>()
-    for (const [hex, rollout] of rolloutsOf(believed)) {
-      const held = this.#panels.get(hex)
-      const isSame = held !== undefined && held.rollout.resume === rollout.resume
-      const panel = isSame ? held : new Panel(rollout)
-      panel.setRollout(believed, rollout)
-      panels.set(hex, panel)
+  setBelieved(trustState: Believed): void {
+    const byRelease = new Map<string, Panel>()
+    for (const [hex, rollout] of rolloutsOf(trustState)) {
+      const existing = this.#byRelease.get(hex)
+      const isSame = existing !== undefined && existing.rollout.resume === rollout.resume
+      const preflight = isSame ? existing : new Panel(rollout)
+      preflight.setRollout(trustState, rollout)
+      byRelease.set(hex, preflight)
     }
-    for (const [hex, panel] of this.#panels) {
-      // as for reports: the signatures that carry it over to a new trust may come a moment later
-      if (!panels.has(hex) && believed.held.has(hex)) panels.set(hex, panel)
+    for (const [hex, preflight] of this.#byRelease) {
+      // Keep the evidence: the release's signatures under a new trust may arrive shortly.
+      if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, preflight)
     }
-    this.#panels = panels
-    this.#bySubject = new Map([...panels.values()].map((panel) => [panel.rollout.subject, panel]))
+    this.#byRelease = byRelease
+    this.#bySubject = new Map([...byRelease.values()].map((preflight) => [preflight.rollout.subject, preflight]))
   }
 
-  /** Takes out whose slot no longer counts. */
+  /** Removes the records of nodes whose slot is no longer valid. */
   keep(): void {
-    for (const panel of this.#panels.values()) panel.keep(this.#options.isSeated)
+    for (const preflight of this.#byRelease.values()) preflight.keep(this.#deps.isSeated)
   }
 
-  /** Takes in a vote or the outcome of a shadow; the signature is looked at last. */
+  /** Adds a vote or a shadow result, verifying the signature last. */
   add(evidence: Evidence, seat: PoolSeat): Offer {
-    const panel = this.#bySubject.get(toHex(evidence.subject))
-    if (panel === undefined || panel.rollout.resume !== evidence.interval) return ignored
-    const heard = panel.read(evidence, seat)
-    if (heard === null) return ignored
+    const preflight = this.#bySubject.get(toHex(evidence.subject))
+    if (preflight === undefined || preflight.rollout.resume !== evidence.interval) return ignored
+    const candidate = preflight.read(evidence, seat)
+    if (candidate === null) return ignored
     const id = evidenceId(evidence)
-    const { ref } = heard
-    if (heard.holds(toHex(id))) return { ...duplicate, id, ref }
-    if (!this.#options.verify(evidence)) return { ...rejected, id }
-    return heard.add(id)
+    const { ref } = candidate
+    if (candidate.holds(toHex(id))) return { ...duplicate, id, ref }
+    if (!this.#deps.verify(evidence)) return { ...rejected, id }
+    return candidate.add(id)
       ? { answer: 'accepted', id, spread: 'eager', ref }
       : { answer: 'ignored', id, spread: 'none', ref }
   }
 
   shadows(hex: string): Shadows {
-    return this.#panels.get(hex)?.shadows() ?? noShadows
+    return this.#byRelease.get(hex)?.shadows() ?? noShadows
   }
 
-  /** Whether a look at this place of the order would add anything. */
+  /** Whether a shadow run by the node at this position is still needed. */
   lacksShadow(hex: string, rank: bigint): boolean {
-    return this.#panels.get(hex)?.lacksShadow(rank) ?? false
+    return this.#byRelease.get(hex)?.lacksShadow(rank) ?? false
   }
 
-  /** Null where the release is not kept. */
+  /** Returns null for an unknown release. */
   votes(hex: string): Votes | null {
-    return this.#panels.get(hex)?.votes() ?? null
+    return this.#byRelease.get(hex)?.votes() ?? null
   }
 
-  /** What is held of one release; null: it is not kept. */
+  /** A release's records as an evictable unit, or null for an unknown release. */
   load(hex: string): Load | null {
-    return this.#panels.get(hex)?.load() ?? null
+    return this.#byRelease.get(hex)?.load() ?? null
   }
 
   views(): readonly SetView[] {
-    return [...this.#panels.values()].flatMap((panel) => panel.views())
+    return [...this.#byRelease.values()].flatMap((preflight) => preflight.views())
   }
 }

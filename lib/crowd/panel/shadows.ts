@@ -1,53 +1,54 @@
+/** Counts the results of the shadow runs that precede a rollout. */
 import type { Cause } from '../../records/evidence/evidence.ts'
 import { wordOf, type Voice } from './voices.ts'
 
-/** What one node found when it ran a release in a shadow, beside what runs. */
+/** One node's result of running the release in a shadow. */
 export interface ShadowSaid {
   readonly result: 'ok' | 'fail' | 'unable'
   readonly cause: Cause
-  /** Who runs the node: two failures of one operator may be one machine room. */
+  /** The node's operator. Failures under one operator may share a local cause. */
   readonly operator: string
 }
 
-/** What the first able nodes found, of those with the smallest places (docs/gate.md, shadow). */
+/** The combined results of the first nodes in the rollout order that could run a shadow. */
 export interface Shadows {
   readonly ok: number
   readonly failed: number
-  /** They have no way to look: neither passed nor failed. */
+  /** Nodes that could not run a shadow. They neither pass nor fail. */
   readonly unable: number
-  /** Different operators among those it failed for. */
+  /** Distinct operators among the failures. */
   readonly operators: number
-  /** Why it failed, each once, sorted. */
+  /** Distinct failure causes, sorted. */
   readonly causes: readonly Cause[]
 }
 
 export const noShadows: Shadows = { ok: 0, failed: 0, unable: 0, operators: 0, causes: [] }
 
-/** Shadows kept of one rollout, those that could not look among them. */
+/** Maximum results stored per rollout, including `unable` ones. */
 export const shadowsMax = 128
-/** After so many smaller places that could not look nobody further tries. */
+/** Once this many earlier nodes were unable to run a shadow, later ones do not try. */
 const unableMax = 64
 
-/** The `first` smallest places that could look count, and no more. */
-export function readShadows(voices: readonly Voice<ShadowSaid>[], first: number): Shadows {
-  const said = voices.flatMap((voice) => wordOf(voice)?.said ?? [])
-  const looked = said.filter(({ result }) => result !== 'unable').slice(0, first)
-  const failed = looked.filter(({ result }) => result === 'fail')
+/** Counts only the `first` lowest-ranked nodes that could run a shadow. */
+export function readShadows(signers: readonly Voice<ShadowSaid>[], first: number): Shadows {
+  const results = signers.flatMap((signer) => wordOf(signer)?.said ?? [])
+  const counted = results.filter(({ result }) => result !== 'unable').slice(0, first)
+  const failed = counted.filter(({ result }) => result === 'fail')
   return {
-    ok: looked.length - failed.length,
+    ok: counted.length - failed.length,
     failed: failed.length,
-    unable: said.length - said.filter(({ result }) => result !== 'unable').length,
+    unable: results.length - results.filter(({ result }) => result !== 'unable').length,
     operators: new Set(failed.map(({ operator }) => operator)).size,
     causes: [...new Set(failed.map(({ cause }) => cause))].toSorted()
   }
 }
 
-/** Whether one more look at this place would count, or is needed to find somebody able. */
+/** Whether a shadow run by the node at `rank` is still needed. */
 export function lacksShadow(
-  voices: readonly Voice<ShadowSaid>[],
+  signers: readonly Voice<ShadowSaid>[],
   { rank, first }: { readonly rank: bigint; readonly first: number }
 ): boolean {
-  const before = voices.filter((voice) => voice.rank < rank)
-  const unable = before.filter((voice) => wordOf(voice)?.said.result === 'unable').length
-  return before.length - unable < first && unable < unableMax
+  const earlier = signers.filter((signer) => signer.rank < rank)
+  const unable = earlier.filter((signer) => wordOf(signer)?.said.result === 'unable').length
+  return earlier.length - unable < first && unable < unableMax
 }

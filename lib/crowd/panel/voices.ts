@@ -5,7 +5,7 @@ import type { SetRef, SetView } from '../ports.ts'
 import { SIZE } from '../sets/load.ts'
 import { ones, rankBytes } from '../sets/stage-set.ts'
 
-/** One verified statement, with what is read of it. */
+/** A verified record and its parsed payload. */
 export interface Word<T> {
   readonly id: Bytes
   readonly idHex: string
@@ -14,7 +14,7 @@ export interface Word<T> {
   readonly said: T
 }
 
-/** What one key says: the word of its highest number, or two of that number, which say nothing. */
+/** A key's highest-numbered record, or two with that number, in which case neither counts. */
 export interface Voice<T> {
   readonly hex: string
   readonly key: Bytes
@@ -23,75 +23,75 @@ export interface Voice<T> {
 }
 
 /**
- * One live word per key, of the `most` keys with the smallest ranks. A later word replaces by its
- * number; two of one number are both kept, as the proof. The same statements in any order, any
- * number of times, leave the same voices.
+ * The latest record of each of the `max` lowest-ranked keys. A higher sequence number replaces a
+ * lower one; two records with the same number are both kept as proof of equivocation. The contents
+ * do not depend on order or repetition.
  */
 export class Voices<T> {
-  readonly #most: number
+  readonly #max: number
   #order: readonly Voice<T>[] = []
   #view: SetView | null = null
-  /** Rises with every change, so that what follows from the voices is made once per change. */
+  /** Incremented on every change, to invalidate caches. */
   version = 0
 
-  constructor(most: number) {
-    this.#most = most
+  constructor(max: number) {
+    this.#max = max
   }
 
-  /** Every voice, smallest rank first; who contradicts itself has two words. */
+  /** All signers, lowest rank first. */
   get all(): readonly Voice<T>[] {
     return this.#order
   }
 
   holds(hex: string, idHex: string): boolean {
-    return this.#of(hex)?.words.some((word) => word.idHex === idHex) ?? false
+    return this.#find(hex)?.words.some((record) => record.idHex === idHex) ?? false
   }
 
-  /** Whether a word of this number and rank could be kept; asked before its signature is. */
+  /** Whether a record could be stored. Called before its signature is verified. */
   hasRoom({ hex, rank, seq }: { readonly hex: string; rank: U64; seq: number }): boolean {
-    const held = this.#of(hex)
-    if (held !== undefined) return seq >= seqOf(held)
-    const worst = this.#order[this.#most - 1]
+    const existing = this.#find(hex)
+    if (existing !== undefined) return seq >= seqOf(existing)
+    const worst = this.#order[this.#max - 1]
     return worst === undefined || compare({ rank, hex }, worst) < 0
   }
 
-  /** Takes a verified word in; false if others need not hear it. */
+  /** Adds a verified record. Returns whether it should be relayed. */
   add(
     evidence: Evidence,
-    it: { readonly id: Bytes; readonly rank: U64; readonly said: T }
+    details: { readonly id: Bytes; readonly rank: U64; readonly said: T }
   ): boolean {
     const hex = toHex(evidence.signer)
-    const idHex = toHex(it.id)
+    const idHex = toHex(details.id)
     const { wire, seq } = evidence
-    const word: Word<T> = { id: it.id, idHex, wire, seq, said: it.said }
-    const held = this.#of(hex)
-    const words = newest([...(held?.words ?? []), word])
-    if (!words.includes(word)) return false
-    const voice = { hex, key: evidence.signer, rank: it.rank, words }
-    const others = this.#order.filter((one) => one !== held)
-    const order = [...others, voice].toSorted(compare).slice(0, this.#most)
-    this.#changed(order)
-    return order.includes(voice)
+    const record: Word<T> = { id: details.id, idHex, wire, seq, said: details.said }
+    const existing = this.#find(hex)
+    const records = newest([...(existing?.words ?? []), record])
+    if (!records.includes(record)) return false
+    const signer = { hex, key: evidence.signer, rank: details.rank, words: records }
+    const others = this.#order.filter((other) => other !== existing)
+    const order = [...others, signer].toSorted(compare).slice(0, this.#max)
+    this.#setOrder(order)
+    return order.includes(signer)
   }
 
-  /** What they take in memory. */
+  /** Estimated memory use. */
   get bytes(): number {
     return this.#order.length * SIZE.voice
   }
 
   clear(): void {
-    this.#changed([])
+    this.#setOrder([])
   }
 
-  /** Takes out whose slot is gone, doubled or revoked. */
-  keep(isSeated: (voice: Voice<T>) => boolean): void {
+  /** Removes signers whose slot is unknown, contested or revoked. */
+  keep(isSeated: (signer: Voice<T>) => boolean): void {
     const order = this.#order.filter(isSeated)
-    if (order.length < this.#order.length) this.#changed(order)
+    if (order.length < this.#order.length) this.#setOrder(order)
   }
 
   view(ref: SetRef): SetView {
-    const worst = this.#order[this.#most - 1]
-    const members = this.#order.flatMap(({ words }) => words.map(({ id, wire }) => ({ id, wire })))
+    const worst = this.#order[this.#max - 1]
+    const members = this.#order.flatMap(({ words: records }) => records.map(({ id, wire }) => ({ id, wire })))
     this.#view ??= {
       ref,
       count: members.length,
@@ -101,31 +101,31 @@ export class Voices<T> {
     return this.#view
   }
 
-  #of(hex: string): Voice<T> | undefined {
-    return this.#order.find((voice) => voice.hex === hex)
+  #find(hex: string): Voice<T> | undefined {
+    return this.#order.find((signer) => signer.hex === hex)
   }
 
-  #changed(order: readonly Voice<T>[]): void {
+  #setOrder(order: readonly Voice<T>[]): void {
     this.#order = order
     this.#view = null
     this.version++
   }
 }
 
-/** What a key says, or null where it contradicts itself. */
-export function wordOf<T>({ words }: Voice<T>): Word<T> | null {
-  return words.length === 1 ? (words[0] ?? null) : null
+/** A signer's record, or null if it has equivocated. */
+export function wordOf<T>({ words: records }: Voice<T>): Word<T> | null {
+  return records.length === 1 ? (records[0] ?? null) : null
 }
 
-function seqOf<T>({ words }: Voice<T>): number {
-  return words[0]?.seq ?? 0
+function seqOf<T>({ words: records }: Voice<T>): number {
+  return records[0]?.seq ?? 0
 }
 
-/** Those of the highest number, each once, and of them the two smallest ids. */
-function newest<T>(words: readonly Word<T>[]): readonly Word<T>[] {
-  const seq = Math.max(...words.map((word) => word.seq))
-  return words
-    .filter((word, at) => word.seq === seq && words.findIndex((a) => a.idHex === word.idHex) === at)
+/** Up to two distinct records with the highest sequence number, smallest ids first. */
+function newest<T>(records: readonly Word<T>[]): readonly Word<T>[] {
+  const seq = Math.max(...records.map((record) => record.seq))
+  return records
+    .filter((record, i) => record.seq === seq && records.findIndex((a) => a.idHex === record.idHex) === i)
     .toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1))
     .slice(0, 2)
 }

@@ -1,3 +1,4 @@
+/** Counts operators' votes on a release. */
 import { ballotOf } from '../../records/authority/assent.ts'
 import type { Vote } from '../../records/evidence/evidence.ts'
 import { equal } from '../../base/bytes.ts'
@@ -5,42 +6,42 @@ import type { Believed } from '../../trust/belief/believed.ts'
 import type { Rollout } from '../rollouts.ts'
 import { wordOf, type Voice } from './voices.ts'
 
-/** One vote, with what its slot weighs. */
+/** A vote with the weight and operator of its slot. */
 export interface VoteSaid extends Vote {
   readonly weight: number
   readonly operator: string
 }
 
-/** A vote on a release, counted by weight. */
+/** The weighted tally of the votes on a release. */
 export interface Votes {
   readonly yes: number
   readonly no: number
   readonly abstain: number
-  /** All weight that may vote, as it was signed. */
+  /** Total eligible weight, as signed in the policy. */
   readonly of: number
   readonly voters: number
-  /** Why they are against it: of the three smallest ranks that say so. */
+  /** The reasons given by the three lowest-ranked no votes. */
   readonly reasons: readonly string[]
-  /** Votes dated later count for nothing; unix ms. */
+  /** Votes dated after this time (unix ms) are ignored. */
   readonly endMs: number
 }
 
-/** Slots whose vote is kept: those with the smallest ranks in the lottery of the release. */
+/** Maximum voters stored per release. The lowest ranks are kept. */
 export const votersMax = 4_096
-/** How often a slot may speak on one release: each word goes to every node. */
+/** Limits how often a slot may vote on one release, since each vote is sent to every node. */
 export const votesPerSlotMax = 16
-/** Where so many operators vote, none counts for more than a fifth of all weight (S60). */
+/** With at least this many operators, each is capped at a fifth of the total weight (S60). */
 const operatorsMin = 5
 const reasonsMax = 3
 
-/** All weight that may vote: as signed, else one for every node of the plan. */
+/** Total eligible weight: as signed, or one per node of the plan by default. */
 export function weightOf({ policy }: Pick<Rollout, 'policy'>): number {
   const ballot = ballotOf(policy.ext)
   const { nodes, members } = policy.plan
   return typeof ballot === 'string' ? Math.max(nodes, members) : ballot.weight
 }
 
-/** The vote is open until then: signed dates alone, so that every node closes it alike. */
+/** The voting deadline. It uses only signed dates, so all nodes agree on it. */
 export function votesEndMs({ controls }: Believed, { id, known, resume, policy }: Rollout): number {
   const resumes = controls.filter(
     ({ body }) => body.action === 'resume' && body.resume === resume && equal(body.release, id)
@@ -49,29 +50,29 @@ export function votesEndMs({ controls }: Believed, { id, known, resume, policy }
   return Math.max(...dates) + policy.others.votesWithinMs
 }
 
-/** Counts every slot once; of an operator above its cap the smallest ranks (docs/policy.md). */
+/** Counts each slot once. For an operator above its cap, the lowest ranks count. */
 export function countVotes(
-  voices: readonly Voice<VoteSaid>[],
+  signers: readonly Voice<VoteSaid>[],
   { of, endMs }: { readonly of: number; readonly endMs: number }
 ): Votes {
-  const said = voices.flatMap((voice) => wordOf(voice)?.said ?? [])
-  const operators = new Set(said.map(({ operator }) => operator)).size
+  const votes = signers.flatMap((signer) => wordOf(signer)?.said ?? [])
+  const operators = new Set(votes.map(({ operator }) => operator)).size
   const cap = operators < operatorsMin ? Infinity : Math.max(1, Math.floor(of / operatorsMin))
   const spent = new Map<string, number>()
   const weights = { '-1': 0, '0': 0, '1': 0 }
-  for (const { choice, operator, weight } of said) {
+  for (const { choice, operator, weight } of votes) {
     const used = spent.get(operator) ?? 0
     const counted = Math.min(weight, cap - used)
     spent.set(operator, used + counted)
     weights[`${choice}`] += counted
   }
-  const reasons = said.filter(({ choice, reason }) => choice === -1 && reason !== '')
+  const reasons = votes.filter(({ choice, reason }) => choice === -1 && reason !== '')
   return {
     yes: weights['1'],
     no: weights['-1'],
     abstain: weights['0'],
     of,
-    voters: said.length,
+    voters: votes.length,
     reasons: reasons.slice(0, reasonsMax).map(({ reason }) => reason),
     endMs
   }

@@ -16,33 +16,32 @@ import type { Told } from './fleet.ts'
 import { SIZE, type Load } from './load.ts'
 import type { Offer, SetView } from '../ports.ts'
 
-/** Size of the fleet now, and as the hours before told it. */
+/** Estimated fleet size, now and in the preceding intervals. */
 export interface CensusEstimate {
   readonly nodes: number
   readonly before: number
 }
 
-/** A place in a census: which one, and the ticket that was drawn for a node. */
+/** A census, and a node's ticket in it. */
 export interface Seating {
   readonly set: CensusSet
   readonly ticket: bigint
 }
 
-/** The moment, and the check of signatures. */
-interface Judge {
+interface OfferContext {
   readonly nowMs: number
   readonly verify: (evidence: Evidence) => boolean
 }
 
-/** Sets kept at once: three intervals of the anchors in use. Foreign anchors open none. */
+/** Enough sets for three intervals of the anchors in use. Unknown anchors create none. */
 const setsMax = 24
-/** Names of those that had to go; by then the first of them is long over. */
+/** Evicted set keys to remember. The oldest has long expired when this limit is reached. */
 const droppedMax = 256
 
-/** All censuses that still count: by anchor and interval. */
+/** The unexpired censuses, by anchor (a release or network id) and interval. */
 export class CensusBook {
   readonly #network: Bytes
-  readonly #pace: Pace
+  readonly #schedule: Pace
   readonly #sets = new Map<string, CensusSet>()
   readonly #dropped = new Set<string>()
   #members: {
@@ -52,39 +51,39 @@ export class CensusBook {
   } | null = null
   version = 0
 
-  constructor(network: Bytes, pace: Pace = hourly) {
+  constructor(network: Bytes, schedule: Pace = hourly) {
     this.#network = network
-    this.#pace = pace
+    this.#schedule = schedule
   }
 
-  /** Where a census of `anchor` belongs. Null when it is no longer, or not yet, current. */
+  /** Finds the census and ticket of a node. Returns null if the census is not current. */
   place(anchor: Bytes, interval: number, nodeKey: Bytes, nowMs: number): Seating | null {
-    const now = censusInterval(nowMs, this.#pace)
+    const now = censusInterval(nowMs, this.#schedule)
     if (interval > now + 1 || interval < now - 3) return null
     const key = `${toHex(anchor)} ${interval}`
     if (this.#dropped.has(key)) return null
-    const ref = { type: 34, subject: anchor.slice(0, 8), a: interval, b: 0, c: this.#pace.mark }
+    const ref = { type: 34, subject: anchor.slice(0, 8), a: interval, b: 0, c: this.#schedule.mark }
     const set = this.#sets.get(key) ?? new CensusSet(ref)
     const ticket = censusTicket(censusSalt(this.#network, anchor, interval), nodeKey)
     return { set, ticket }
   }
 
-  /** Judges what a node with a seat says in the census of `anchor`, its signature last. */
-  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: Judge): Offer {
+  /** Validates and adds a member's census record, verifying the signature last. */
+  offer(evidence: Evidence, anchor: Bytes, { nowMs, verify }: OfferContext): Offer {
     const { interval, signer } = evidence
-    const place = this.place(anchor, interval, signer, nowMs)
+    const placement = this.place(anchor, interval, signer, nowMs)
     const hex = toHex(signer)
-    if (place === null || !place.set.hasRoom(place.ticket, hex)) return ignored
+    if (placement === null || !placement.set.hasRoom(placement.ticket, hex)) return ignored
     const id = evidenceId(evidence)
-    const { ref } = place.set
-    if (place.set.holds(toHex(id), hex)) return { ...duplicate, id, ref }
+    const { ref } = placement.set
+    if (placement.set.holds(toHex(id), hex)) return { ...duplicate, id, ref }
     if (!verify(evidence)) return { ...rejected, id }
     this.expire(nowMs)
-    const isNews = this.add(evidence, id, place, anchor)
-    return { answer: isNews ? 'accepted' : 'ignored', id, spread: isNews ? 'lazy' : 'none', ref }
+    const isNew = this.add(evidence, id, placement, anchor)
+    return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'lazy' : 'none', ref }
   }
 
-  /** Takes a verified census in. */
+  /** Adds a verified record. */
   add(evidence: Evidence, id: Bytes, { set, ticket }: Seating, anchor: Bytes): boolean {
     this.#sets.set(`${toHex(anchor)} ${evidence.interval}`, set)
     if (this.#sets.size > setsMax) this.#dropOldest()
@@ -93,19 +92,19 @@ export class CensusBook {
     return changed
   }
 
-  /** Nodes with a census at most three hours old: the newest statement of each. */
+  /** The newest record of each node, if it is at most three intervals old. */
   members(nowMs: number): readonly Member[] {
-    const held = this.#members
-    if (held !== null && held.version === this.version && nowMs < held.until) return held.list
+    const cached = this.#members
+    if (cached !== null && cached.version === this.version && nowMs < cached.until) return cached.list
     const newest = new Map<string, Member>()
     let until = Infinity
     for (const set of this.#sets.values()) {
       for (const entry of set.members()) {
-        const endMs = entry.saidMs + ttlMsOf(this.#pace)
+        const endMs = entry.saidMs + ttlMsOf(this.#schedule)
         if (endMs <= nowMs) continue
         until = Math.min(until, endMs)
-        const before = newest.get(entry.hex)
-        if (before === undefined || before.saidMs <= entry.saidMs) {
+        const previous = newest.get(entry.hex)
+        if (previous === undefined || previous.saidMs <= entry.saidMs) {
           newest.set(entry.hex, memberOf(set, entry))
         }
       }
@@ -115,16 +114,16 @@ export class CensusBook {
     return list
   }
 
-  /** What the last full intervals say, newest first: in each the newest word of every node. */
+  /** The members of each of the last three complete intervals, newest interval first. */
   past(nowMs: number): readonly (readonly Member[])[] {
-    const now = censusInterval(nowMs, this.#pace)
+    const now = censusInterval(nowMs, this.#schedule)
     return [now - 1, now - 2, now - 3].map((interval) => {
       const newest = new Map<string, Member>()
       for (const set of this.#sets.values()) {
         if (set.ref.a !== interval) continue
         for (const entry of set.members()) {
-          const before = newest.get(entry.hex)
-          if (before === undefined || before.saidMs <= entry.saidMs) {
+          const previous = newest.get(entry.hex)
+          if (previous === undefined || previous.saidMs <= entry.saidMs) {
             newest.set(entry.hex, memberOf(set, entry))
           }
         }
@@ -133,9 +132,9 @@ export class CensusBook {
     })
   }
 
-  /** The largest of the current and the last interval: one that has just begun is not a drop. */
+  /** Uses the larger of this interval and the last, so a new interval does not look like a drop. */
   estimate(nowMs: number): CensusEstimate {
-    const now = censusInterval(nowMs, this.#pace)
+    const now = censusInterval(nowMs, this.#schedule)
     let nodes = 0
     let before = 0
     for (const set of this.#sets.values()) {
@@ -146,7 +145,7 @@ export class CensusBook {
     return { nodes, before }
   }
 
-  /** What the members of the fullest census of this hour and the last one said. */
+  /** The records of the largest census of this hour or the last. */
   newest(nowMs: number): readonly Told[] {
     const now = censusInterval(nowMs)
     const [best] = [...this.#sets.values()]
@@ -155,15 +154,15 @@ export class CensusBook {
     return best === undefined ? [] : Array.from(best.members())
   }
 
-  /** Intervals that are over are neither advertised nor kept. */
+  /** Removes expired censuses. */
   expire(nowMs: number): void {
     for (const [key, set] of this.#sets) {
-      if ((set.ref.a + 1) * this.#pace.everyMs + ttlMsOf(this.#pace) <= nowMs)
+      if ((set.ref.a + 1) * this.#schedule.everyMs + ttlMsOf(this.#schedule) <= nowMs)
         this.#sets.delete(key)
     }
   }
 
-  /** Each census that is over, the oldest first; it does not come back. */
+  /** Finished censuses, oldest first. An evicted census accepts no more records. */
   loads(): readonly Load[] {
     const newest = Math.max(...[...this.#sets.values()].map(({ ref }) => ref.a))
     return [...this.#sets]
@@ -172,7 +171,7 @@ export class CensusBook {
       .map(([key, set]) => ({ bytes: sizeOf(set), drop: () => this.#drop(key) }))
   }
 
-  /** What all of them take in memory. */
+  /** Estimated memory use. */
   get bytes(): number {
     return [...this.#sets.values()].reduce((sum, set) => sum + sizeOf(set), 0)
   }
@@ -199,21 +198,21 @@ function sizeOf({ entries }: CensusSet): number {
   return entries.size * SIZE.census
 }
 
-/** What the pool holds of the eras that nodes support. */
+/** Census data on the eras that nodes support. */
 export interface EraHeard {
-  /** The newest word of each node, at most three hours old. */
+  /** The newest record of each node, at most three hours old. */
   readonly now: readonly Member[]
-  /** The hourly censuses that are over, newest first. */
+  /** The completed hourly censuses, newest first. */
   readonly hours: readonly (readonly Member[])[]
   /** Estimated size of the fleet. */
   readonly nodes: number
 }
 
-/** Both censuses as one: the newest word of each node, whichever it was said in. */
-export function eraHeard(each: CensusBook, often: CensusBook, nowMs: number): EraHeard {
-  const newest = new Map(each.members(nowMs).map((member) => [member.hex, member]))
-  for (const member of often.members(nowMs)) {
+/** Merges the hourly and ten-minute censuses, keeping the newest record of each node. */
+export function eraHeard(hourlyStore: CensusBook, frequentStore: CensusBook, nowMs: number): EraHeard {
+  const newest = new Map(hourlyStore.members(nowMs).map((member) => [member.hex, member]))
+  for (const member of frequentStore.members(nowMs)) {
     if ((newest.get(member.hex)?.saidMs ?? 0) <= member.saidMs) newest.set(member.hex, member)
   }
-  return { now: [...newest.values()], hours: each.past(nowMs), nodes: each.estimate(nowMs).nodes }
+  return { now: [...newest.values()], hours: hourlyStore.past(nowMs), nodes: hourlyStore.estimate(nowMs).nodes }
 }

@@ -1,3 +1,4 @@
+/** A census samples the nodes with the smallest tickets, and estimates the fleet size from them. */
 import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { Census, Evidence } from '../../records/evidence/evidence.ts'
@@ -5,40 +6,40 @@ import { log2q } from '../kernel.ts'
 import type { SetRef, SetView } from '../ports.ts'
 import { ones, rankBytes } from './stage-set.ts'
 
-/** Reporters of a census. */
+/** Sample size of a census. */
 export const censusMax = 1_000
 
-/** How often a census is taken: each hour, and beside it each ten minutes while an era is ahead. */
+/** How often a census is taken: hourly, and also every ten minutes while an era is pending. */
 export interface Pace {
   readonly everyMs: number
-  /** `seq` of its statements, and the last number of its sets. */
+  /** Identifies the schedule: the `seq` of its records and the `c` of its set references. */
   readonly mark: 0 | 1
 }
 
 export const hourly: Pace = { everyMs: HOUR, mark: 0 }
 export const tenMinutes: Pace = { everyMs: 10 * MINUTE, mark: 1 }
 
-/** How long one statement counts: three intervals. */
+/** A record is valid for three intervals. */
 export function ttlMsOf({ everyMs }: Pace): number {
   return 3 * everyMs
 }
 
-/** A node as its newest census tells. */
+/** A node as described by its newest census record. */
 export interface Member {
   readonly hex: string
   readonly key: Bytes
-  /** First eight bytes of the release it ran; zeros: none. */
+  /** First eight bytes of the running release's id, or zeros for none. */
   readonly running: string
-  /** First eight bytes of what the census was about: the newest release it knew, or the network. */
+  /** First eight bytes of the census anchor: the newest release it knew, or the network. */
   readonly about: string
-  /** Held, pinned, or waiting for its operator: it said so itself. */
+  /** The node reported that it is held, pinned or waiting for its operator. */
   readonly heldBack: boolean
-  /** Eras that its release supports, by their bits. */
+  /** Bit mask of the eras its release supports. */
   readonly eraBits: number
   readonly saidMs: number
 }
 
-/** One statement, without what can be computed again; there are thousands of them. */
+/** A census record, stored compactly because there are thousands. */
 interface Entry {
   readonly hex: string
   readonly key: Bytes
@@ -46,11 +47,11 @@ interface Entry {
   readonly saidMs: number
   readonly census: Census
   readonly idHex: string
-  /** Its wire form, a character per byte. */
+  /** The wire form, one character per byte. */
   readonly chars: string
 }
 
-/** The interval of a moment, by the hour unless told otherwise. */
+/** The number of the interval that contains `nowMs`. */
 export function censusInterval(nowMs: number, { everyMs }: Pace = hourly): number {
   return Math.floor(nowMs / everyMs)
 }
@@ -60,8 +61,8 @@ export class CensusSet {
   readonly ref: SetRef
   readonly entries = new Map<string, Entry>()
   readonly #order: Entry[] = []
-  /** Nodes that said two things in one census: they leave it. */
-  readonly #doubled = new Map<string, readonly Entry[]>()
+  /** Nodes that signed two records in this census. They are not listed as members. */
+  readonly #equivocations = new Map<string, readonly Entry[]>()
   version = 0
   #view: { readonly version: number; readonly view: SetView } | null = null
 
@@ -76,33 +77,33 @@ export class CensusSet {
 
   holds(idHex: string, hex: string): boolean {
     const same = (entry: Entry | undefined) => entry?.idHex === idHex
-    return same(this.entries.get(hex)) || (this.#doubled.get(hex) ?? []).some(same)
+    return same(this.entries.get(hex)) || (this.#equivocations.get(hex) ?? []).some(same)
   }
 
   add(evidence: Evidence, id: Bytes, ticket: bigint): boolean {
     const { body, signer: key, tsS, wire } = evidence
     const hex = toHex(key)
-    if (body.tag !== 'census' || this.#doubled.has(hex)) return false
+    if (body.tag !== 'census' || this.#equivocations.has(hex)) return false
     const { census } = body
     const idHex = toHex(id)
     const entry = { hex, key, ticket, saidMs: tsS * 1_000, census, idHex, chars: toChars(wire) }
     this.version++
-    const held = this.entries.get(hex)
-    if (held !== undefined) {
-      this.#doubled.set(hex, [held, entry])
+    const existing = this.entries.get(hex)
+    if (existing !== undefined) {
+      this.#equivocations.set(hex, [existing, entry])
       return true
     }
     this.entries.set(hex, entry)
-    const at = this.#order.findIndex((other) => ticket < other.ticket)
-    this.#order.splice(at < 0 ? this.#order.length : at, 0, entry)
+    const index = this.#order.findIndex((other) => ticket < other.ticket)
+    this.#order.splice(index < 0 ? this.#order.length : index, 0, entry)
     const dropped = this.#order.length > censusMax ? this.#order.pop() : undefined
     if (dropped !== undefined) this.entries.delete(dropped.hex)
     return dropped !== entry
   }
 
-  /** Members that said one thing only. */
+  /** Members that have not equivocated. */
   *members(): Iterable<Entry> {
-    for (const entry of this.#order) if (!this.#doubled.has(entry.hex)) yield entry
+    for (const entry of this.#order) if (!this.#equivocations.has(entry.hex)) yield entry
   }
 
   /** Size of the fleet: exact up to k, else ⌊(k − 1) · 2¹²⁸ / t₍k₎⌋. */
@@ -113,7 +114,7 @@ export class CensusSet {
   view(): SetView {
     if (this.#view?.version === this.version) return this.#view.view
     const members = this.#order.flatMap((entry) =>
-      (this.#doubled.get(entry.hex) ?? [entry]).map(({ idHex, chars }) => ({
+      (this.#equivocations.get(entry.hex) ?? [entry]).map(({ idHex, chars }) => ({
         id: fromHex(idHex),
         wire: fromChars(chars)
       }))
@@ -126,19 +127,20 @@ export class CensusSet {
   }
 }
 
-/** L of a ticket: 128 · 2³² − log2q(2¹²⁸ − t, 1). With weight 1 it orders as the ticket does. */
+/** A ticket's rank: 128 · 2³² − log2q(2¹²⁸ − t, 1). With weight 1 it sorts as the ticket does. */
 export function censusRank(ticket: bigint): bigint {
   return (128n << 32n) - log2q((1n << 128n) - ticket, 1n)
 }
 
-/** Size of a fleet from its smallest tickets, ascending; their number when fewer than k. */
+/**
+ * Estimates the fleet size from the smallest tickets, ascending. Exact if there are fewer than k.
+ */
 export function estimateSize(tickets: readonly bigint[], k = censusMax): number {
   if (tickets.length < k) return tickets.length
   const worst = tickets[k - 1] ?? 1n
   return Number((BigInt(k - 1) << 128n) / (worst === 0n ? 1n : worst))
 }
 
-/** A member as one census entry tells it. */
 export function memberOf({ ref }: CensusSet, { hex, key, saidMs, census }: Entry): Member {
   const { running, flags, eraBits } = census
   const heldBack = (flags & 19) !== 0

@@ -1,69 +1,69 @@
 import { fromText, toHex } from '../../base/bytes.ts'
 import { hash } from '../../trust/hash.ts'
 
-/** Above every rank in hex. */
-const top = 'g'
-/** Ranks remembered: they are asked for in turn, at every change. */
-const knownMax = 65_536
+/** Sorts after every hex rank. */
+const maxRank = 'g'
+/** Ranks are cached because every change looks all of them up. */
+const maxCachedRanks = 65_536
 
 /**
- * Which slots everybody knows: all of a small fleet; of a larger one those of the smallest hashes,
- * so that all nodes hold the same ones and a slot costs a fleet of a million what it costs 4,096.
- * The hash is that of invite and slot, which no node can choose.
+ * Selects the slots whose memberships every node stores: all slots in a small fleet, otherwise
+ * those with the smallest hashes. All nodes select the same ones, at a cost independent of fleet
+ * size. The hash covers the invite and slot number, so a node cannot influence it through its key.
  */
 export class CommonSlots {
   readonly #max: number
   #ranks: string[] = []
-  #isPart = false
-  readonly #known = new Map<string, string>()
+  #isPartial = false
+  readonly #rankCache = new Map<string, string>()
 
   constructor(max: number) {
     this.#max = max
   }
 
-  /** There are more slots than everybody knows. */
+  /** Whether the fleet has more slots than the common set holds. */
   get isPart(): boolean {
-    return this.#isPart
+    return this.#isPartial
   }
 
-  /** Notes a slot; true if it is one that everybody knows. */
+  /** Records a slot and returns whether it is in the common set. */
   add(slotId: string): boolean {
     const rank = this.#rankOf(slotId)
-    const at = this.#placeOf(rank)
-    if (this.#ranks[at] === rank) return true
-    this.#ranks.splice(at, 0, rank)
+    const index = this.#lowerBound(rank)
+    if (this.#ranks[index] === rank) return true
+    this.#ranks.splice(index, 0, rank)
     if (this.#ranks.length <= this.#max) return true
     this.#ranks.pop()
-    this.#isPart = true
-    return at < this.#max
+    this.#isPartial = true
+    return index < this.#max
   }
 
   has(slotId: string): boolean {
-    return !this.#isPart || this.#rankOf(slotId) <= (this.#ranks.at(-1) ?? top)
+    return !this.#isPartial || this.#rankOf(slotId) <= (this.#ranks.at(-1) ?? maxRank)
   }
 
-  /** Begins anew with these: others are gone, and their places are free. */
+  /** Rebuilds the set from these slots. */
   reset(slotIds: Iterable<string>): void {
     const ranks = Array.from(slotIds, (slotId) => this.#rankOf(slotId)).toSorted()
-    this.#isPart = ranks.length > this.#max
+    this.#isPartial = ranks.length > this.#max
     this.#ranks = ranks.slice(0, this.#max)
   }
 
   #rankOf(slotId: string): string {
-    const known = this.#known.get(slotId)
-    if (known !== undefined) return known
+    const cached = this.#rankCache.get(slotId)
+    if (cached !== undefined) return cached
     const rank = toHex(hash([fromText(slotId)]).subarray(0, 8))
-    if (this.#known.size >= knownMax) this.#known.clear()
-    this.#known.set(slotId, rank)
+    if (this.#rankCache.size >= maxCachedRanks) this.#rankCache.clear()
+    this.#rankCache.set(slotId, rank)
     return rank
   }
 
-  /** Where a rank stands, or would stand. */
-  #placeOf(rank: string): number {
+  /** The index of a rank, or its insertion point. */
+  #lowerBound(rank: string): number {
     let [low, high] = [0, this.#ranks.length]
     while (low < high) {
       const middle = (low + high) >> 1
-      if ((this.#ranks[middle] ?? top) < rank) low = middle + 1
+      if ((this.#ranks[middle] ?? maxRank) < rank) low = middle + 1
       else high = middle
     }
     return low

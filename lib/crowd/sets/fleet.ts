@@ -1,18 +1,19 @@
+/** Estimates the composition of the fleet from a census sample. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { Census } from '../../records/evidence/evidence.ts'
 import type { PoolSeat } from './seats.ts'
 
-/** What one node said of itself. */
+/** One node's census record. */
 export interface Told {
   readonly key: Bytes
   readonly census: Census
 }
 
-/** One node of the sample: what it said, and how much of the fleet's work it stands for. */
+/** A sampled node's record and weight. */
 export interface Sampled {
   readonly census: Census
-  /** As its invite says; 1 where nothing weighs. */
+  /** The weight in its invite; 1 by default. */
   readonly weight: number
 }
 
@@ -22,36 +23,36 @@ export interface Share {
   readonly errorPpm: number
 }
 
-/** Everybody who said the same thing. */
+/** The nodes that reported the same value. */
 export interface Part {
   /**
-   * Release: first eight bytes as hex, zeros for nothing. Platform, era bit, gossip version, what
-   * holds a node back: their number.
+   * For a release, the first eight bytes of its id in hex (zeros for none). For a platform, era
+   * bit, gossip version or wait reason, its number.
    */
   readonly name: string
   readonly byCount: Share
   readonly byWeight: Share
 }
 
-/** The fleet as its newest census tells. */
+/** The fleet according to its newest census. */
 export interface Fleet {
   readonly nodes: number
-  /** Half width of the 95 % interval of `nodes`; 0: everybody was counted. */
+  /** Half width of the 95% interval of `nodes`; 0 if every node was counted. */
   readonly errorNodes: number
-  /** Size as the hours before told it; 0: none is known. */
+  /** The size in the preceding hours, or 0 if unknown. */
   readonly before: number
-  /** Nodes whose word this rests on. */
+  /** Sample size. */
   readonly sampled: number
   readonly versions: readonly Part[]
   readonly platforms: readonly Part[]
-  /** The newest version of the gossip channel that a node speaks. */
+  /** By the highest gossip protocol version supported. */
   readonly protocols: readonly Part[]
   /**
-   * Why nodes take no release, or not each one: the flags of the census, 0 to 7, and 8 for a state
-   * that cannot become what the release under way needs.
+   * By reason for not upgrading: census flags 0 to 7, or 8 if the app's state cannot be migrated
+   * for the current release.
    */
   readonly waits: readonly Part[]
-  /** Bits of announced eras that a node says it can switch to. */
+  /** By the bits of the announced eras that nodes support. */
   readonly eras: readonly Part[]
 }
 
@@ -65,48 +66,48 @@ const z = 1.96
 const eraBits = 32
 const flagBits = 8
 
-/** The fleet from its newest census, each node with the weight of its seat. */
+/** Summarises a census, weighting each node by its seat. */
 export function fleetOf(
-  said: readonly Told[],
+  records: readonly Told[],
   size: Size,
   seatOf: (key: Bytes) => PoolSeat | null
 ): Fleet {
-  const sample = said.map(({ key, census }) => ({ census, weight: seatOf(key)?.weight ?? 1 }))
+  const sample = records.map(({ key, census }) => ({ census, weight: seatOf(key)?.weight ?? 1 }))
   return sharesOf(sample, size)
 }
 
-/** Shares from a sample of the smallest tickets; a fleet that was heard whole has no error. */
+/** Computes shares from a sample. The error is zero if the sample covers the whole fleet. */
 export function sharesOf(sample: readonly Sampled[], { nodes, before }: Size): Fleet {
-  const isWhole = nodes <= sample.length
-  const parts = (names: (census: Census) => readonly string[]): readonly Part[] =>
-    partsOf(sample, names, isWhole)
+  const isComplete = nodes <= sample.length
+  const groupBy = (names: (census: Census) => readonly string[]): readonly Part[] =>
+    groupSample(sample, names, isComplete)
   // The relative deviation of ⌊(k − 1) / t₍k₎⌋ is 1 / √(k − 2).
-  const spread = isWhole || sample.length < 3 ? 0 : z / Math.sqrt(sample.length - 2)
+  const spread = isComplete || sample.length < 3 ? 0 : z / Math.sqrt(sample.length - 2)
   return {
     nodes,
     errorNodes: Math.round(nodes * spread),
     before,
     sampled: sample.length,
-    versions: parts(({ running }) => [toHex(running)]),
-    platforms: parts(({ platform }) => [`${platform}`]),
-    protocols: parts(({ protoHigh }) => [`${protoHigh}`]),
-    waits: parts(({ flags, migratable }) => [
-      ...bitsOf(flags, flagBits),
+    versions: groupBy(({ running }) => [toHex(running)]),
+    platforms: groupBy(({ platform }) => [`${platform}`]),
+    protocols: groupBy(({ protoHigh }) => [`${protoHigh}`]),
+    waits: groupBy(({ flags, migratable }) => [
+      ...setBits(flags, flagBits),
       ...(migratable ? [] : [`${flagBits}`])
     ]),
-    eras: parts(({ eraBits: bits }) => bitsOf(bits, eraBits))
+    eras: groupBy(({ eraBits: bits }) => setBits(bits, eraBits))
   }
 }
 
-function bitsOf(bits: number, count: number): readonly string[] {
+function setBits(bits: number, count: number): readonly string[] {
   const all = Array.from({ length: count }, (_, bit) => bit)
   return all.filter((bit) => ((bits >>> bit) & 1) === 1).map(String)
 }
 
-function partsOf(
+function groupSample(
   sample: readonly Sampled[],
   names: (census: Census) => readonly string[],
-  isWhole: boolean
+  isComplete: boolean
 ): readonly Part[] {
   const groups = new Map<string, number[]>()
   for (const { census, weight } of sample) {
@@ -120,31 +121,31 @@ function partsOf(
   return [...groups]
     .map(([name, weights]) => ({
       name,
-      byCount: shareOf(even(weights), even(all), isWhole),
-      byWeight: shareOf(weights, all, isWhole)
+      byCount: shareOf(unitWeights(weights), unitWeights(all), isComplete),
+      byWeight: shareOf(weights, all, isComplete)
     }))
     .toSorted((a, b) => b.byCount.ppm - a.byCount.ppm || (a.name < b.name ? -1 : 1))
 }
 
-function even(weights: readonly number[]): readonly number[] {
+function unitWeights(weights: readonly number[]): readonly number[] {
   return weights.map(() => 1)
 }
 
 function sum(values: readonly number[]): number {
-  return values.reduce((total, one) => total + one, 0)
+  return values.reduce((total, value) => total + value, 0)
 }
 
-function squares(values: readonly number[]): number {
-  return sum(values.map((one) => one * one))
+function sumOfSquares(values: readonly number[]): number {
+  return sum(values.map((value) => value * value))
 }
 
 /** A ratio of weights and its deviation: √(Σ w²(x − p)²) / Σ w, with x 1 inside and 0 outside. */
-function shareOf(inside: readonly number[], all: readonly number[], isWhole: boolean): Share {
+function shareOf(inside: readonly number[], all: readonly number[], isComplete: boolean): Share {
   const total = sum(all)
   if (total === 0) return { ppm: 0, errorPpm: 0 }
   const p = sum(inside) / total
-  const within = squares(inside)
-  const variance = within * (1 - p) * (1 - p) + (squares(all) - within) * p * p
-  const error = isWhole ? 0 : (z * Math.sqrt(variance)) / total
+  const within = sumOfSquares(inside)
+  const variance = within * (1 - p) * (1 - p) + (sumOfSquares(all) - within) * p * p
+  const error = isComplete ? 0 : (z * Math.sqrt(variance)) / total
   return { ppm: Math.round(p * PPM), errorPpm: Math.round(error * PPM) }
 }

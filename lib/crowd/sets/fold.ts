@@ -1,3 +1,4 @@
+/** Aggregates a rollout's reports into the counts that the gate tests. */
 import { operatorCaps, operatorsMin, type OperatorCount } from './cap.ts'
 import { readingsOf, type Readings } from './readings.ts'
 import type { Reporter } from './reporter.ts'
@@ -15,57 +16,58 @@ export interface FoldBlock {
   readonly nC: number
 }
 
-/** What one stage holds, all strata together. */
+/** The counts of one stage, over all strata. */
 export interface StageCount {
   readonly stage: number
   readonly treated: number
   readonly controls: number
   readonly treatedFailed: number
-  /** Treated who failed or passed the last in-bake checkpoint. */
+  /** Treated nodes that failed, or passed the last checkpoint of the bake. */
   readonly treatedDone: number
 }
 
-/** Treated of one stratum, each once: failed (after the operator cap), and enrolled. */
+/** Treated nodes of one stratum: `x` failed (after the operator cap) out of `n` enrolled. */
 export interface StratumCount {
   readonly stratum: number
   readonly x: number
   readonly n: number
 }
 
-/** Who has not reported in time, in each arm. */
+/** Number of nodes with overdue reports, per arm. */
 export interface Silence {
   readonly treated: number
   readonly controls: number
 }
 
 /**
- * The evidence of one rollout as sums of integers: no arrival order, reporter's clock or viewer's
- * state is in it, so the same records give the same bits (docs/gate.md §4).
+ * A rollout's evidence as integer counts. They do not depend on arrival order, reporters' clocks or
+ * local state, so the same records give identical counts on every node.
  */
 export interface Fold {
-  /** Blocks with a failure in them; the others say nothing. */
+  /** Only the blocks that contain a failure; the others do not affect the test. */
   readonly blocks: readonly FoldBlock[]
-  /** Treated, each once: failed (after the operator cap), and enrolled. */
+  /** Treated nodes: `x` failed (after the operator cap) out of `n` enrolled. */
   readonly x: number
   readonly n: number
-  /** Treated who failed, no cap; and those whose in-bake checkpoints are complete. */
+  /**
+   * Treated nodes that failed, uncapped; `done` counts those that finished the bake's checkpoints.
+   */
   readonly failed: number
   readonly done: number
   readonly controlsEnrolled: number
-  /** Treated by the version they ran before and their platform: x and n of each alone. */
+  /** Treated nodes by previous version and platform. */
   readonly strata: readonly StratumCount[]
   readonly stages: readonly StageCount[]
-  /** Buckets of one metric of the policy, per stage and stratum in which nearly all answered. */
+  /** One metric's buckets, for each stage and stratum in which nearly all nodes reported. */
   readings(metric: number): readonly Readings[]
-  /** Controls, each node once over all stages: failed, and enrolled. */
+  /** Control counts, with each node counted once across all stages. */
   distinctControls(): { readonly failed: number; readonly enrolled: number }
   silence(nowMs: number): Silence
 }
 
-/** The fold of nothing. */
-export const emptyFold: Fold = gather(new Map(), new Map(), new Set())
+export const emptyFold: Fold = buildAggregate(new Map(), new Map(), new Set())
 
-/** Counts of one rollout, made anew only for the sets that changed. */
+/** Aggregates one rollout, recounting only the sets that changed. */
 export class Folder {
   readonly #rollout: Rollout
   readonly #tallies = new Map<StageSet, { version: number; leave: Leave; tally: Tally }>()
@@ -76,40 +78,40 @@ export class Folder {
   }
 
   fold(sets: readonly StageSet[]): Fold {
-    this.#noteConflicts(sets)
-    const opened = this.#opened(sets)
-    const leave: Leave = { nodes: this.#conflicts, failures: none, opened }
-    const plain = new Map(sets.map((set) => [set, this.#tally(set, leave)]))
-    const over = this.#overCap(plain)
+    this.#updateConflicts(sets)
+    const opened = this.#lastOpenStage(sets)
+    const exclusions: Leave = { nodes: this.#conflicts, failures: none, opened }
+    const uncapped = new Map(sets.map((set) => [set, this.#tally(set, exclusions)]))
+    const excess = this.#overCap(uncapped)
     const tallies =
-      over.size === 0
-        ? plain
+      excess.size === 0
+        ? uncapped
         : new Map(
-            sets.map((set) => [set, set.tally({ ...leave, failures: over }, this.#dues(set))])
+            sets.map((set) => [set, set.tally({ ...exclusions, failures: excess }, this.#deadlines(set))])
           )
-    return gather(tallies, plain, this.#conflicts)
+    return buildAggregate(tallies, uncapped, this.#conflicts)
   }
 
-  /** Whoever contradicts itself in one stage leaves every block of the release. */
-  #noteConflicts(sets: readonly StageSet[]): void {
+  /** A node that equivocates in one stage is excluded from all stages of the release. */
+  #updateConflicts(sets: readonly StageSet[]): void {
     const found = new Set(sets.flatMap((set) => set.conflicts()))
-    for (const hex of twoStrata(sets)) found.add(hex)
-    const held = this.#conflicts
-    const same = found.size === held.size && [...found].every((hex) => held.has(hex))
+    for (const hex of inMultipleStrata(sets)) found.add(hex)
+    const cached = this.#conflicts
+    const same = found.size === cached.size && [...found].every((hex) => cached.has(hex))
     if (!same) this.#conflicts = found
   }
 
-  #tally(set: StageSet, leave: Leave): Tally {
-    const held = this.#tallies.get(set)
-    const isSame = held?.leave.nodes === leave.nodes && held.leave.opened === leave.opened
-    if (isSame && held.version === set.version) return held.tally
-    const tally = set.tally(leave, this.#dues(set))
-    this.#tallies.set(set, { version: set.version, leave, tally })
+  #tally(set: StageSet, exclusions: Leave): Tally {
+    const cached = this.#tallies.get(set)
+    const isSame = cached?.leave.nodes === exclusions.nodes && cached.leave.opened === exclusions.opened
+    if (isSame && cached.version === set.version) return cached.tally
+    const tally = set.tally(exclusions, this.#deadlines(set))
+    this.#tallies.set(set, { version: set.version, leave: exclusions, tally })
     return tally
   }
 
-  /** The last stage that is open here: a quarter of its quota, so that no single key says so. */
-  #opened(sets: readonly StageSet[]): number {
+  /** The last stage with a quarter of its treated quota, so that one key alone cannot open it. */
+  #lastOpenStage(sets: readonly StageSet[]): number {
     const treated = new Map<number, number>()
     for (const { options, reporters } of sets) {
       if (options.arm === 'control') continue
@@ -122,12 +124,12 @@ export class Folder {
     return opened
   }
 
-  #dues(set: StageSet): Dues {
+  #deadlines(set: StageSet): Dues {
     const { gate, how, time } = this.#rollout.policy
-    // who starts anything also has what the plan grants it to migrate, start and shadow
-    const isStart = set.options.arm === 'treated' || how.control === 'sham-restart'
-    const own = isStart ? time.migrateMs + time.startMs + time.shadowMs : 0
-    return { checkpointsMs: gate.checkpointsMs, graceMs: time.reportMs + own }
+    // A node that starts a process also gets the plan's time to migrate, start and shadow.
+    const startsProcess = set.options.arm === 'treated' || how.control === 'sham-restart'
+    const startupMs = startsProcess ? time.migrateMs + time.startMs + time.shadowMs : 0
+    return { checkpointsMs: gate.checkpointsMs, graceMs: time.reportMs + startupMs }
   }
 
   /** Failed reporters above their operator's cap: the smallest ranks are kept. */
@@ -135,28 +137,28 @@ export class Folder {
     const counts = countOperators(tallies)
     if (counts.length < operatorsMin) return none
     const caps = operatorCaps(counts, this.#rollout.policy.gate.operatorCapPpm)
-    const over = new Set<Reporter>()
+    const excess = new Set<Reporter>()
     for (const count of counts) {
       const cap = caps.get(count.label)
       if (cap === undefined) continue
       for (const arm of ['treated', 'control'] as const) {
-        const most = arm === 'treated' ? cap.treated : cap.controls
+        const max = arm === 'treated' ? cap.treated : cap.controls
         const have = arm === 'treated' ? count.treatedFailed : count.controlsFailed
-        if (have <= most) continue
-        const failed = failedOf([...tallies.keys()], arm, count.label)
-        for (const one of failed.filter(({ hex }) => !this.#conflicts.has(hex)).slice(most)) {
-          over.add(one)
+        if (have <= max) continue
+        const failed = failedReporters([...tallies.keys()], arm, count.label)
+        for (const reporter of failed.filter(({ hex }) => !this.#conflicts.has(hex)).slice(max)) {
+          excess.add(reporter)
         }
       }
     }
-    return over
+    return excess
   }
 }
 
 const none: ReadonlySet<Reporter> = new Set()
 
-/** Nodes that named two versions before in one stage. One set per stage and arm has none. */
-function twoStrata(sets: readonly StageSet[]): readonly string[] {
+/** Nodes that reported in two different strata of one stage. */
+function inMultipleStrata(sets: readonly StageSet[]): readonly string[] {
   const out: string[] = []
   sets.forEach((a, i) => {
     for (const b of sets.slice(i + 1)) {
@@ -167,14 +169,14 @@ function twoStrata(sets: readonly StageSet[]): readonly string[] {
   return out
 }
 
-function failedOf(
+function failedReporters(
   sets: readonly StageSet[],
   arm: 'treated' | 'control',
   operator: string
 ): readonly Reporter[] {
   return sets
     .filter((set) => set.options.arm === arm)
-    .flatMap((set) => set.counted().filter((one) => one.operator === operator))
+    .flatMap((set) => set.counted().filter((reporter) => reporter.operator === operator))
     .filter(({ live }) => live.result === 'fail')
     .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
 }
@@ -186,52 +188,52 @@ function countOperators(tallies: ReadonlyMap<StageSet, Tally>): readonly Operato
   >()
   for (const [{ options }, { operators }] of tallies) {
     for (const [label, { n, failed }] of operators) {
-      const one = counts.get(label) ?? {
+      const count = counts.get(label) ?? {
         treated: 0,
         treatedFailed: 0,
         controls: 0,
         controlsFailed: 0
       }
       if (options.arm === 'treated') {
-        one.treated += n
-        one.treatedFailed += failed
+        count.treated += n
+        count.treatedFailed += failed
       } else {
-        one.controls += n
-        one.controlsFailed += failed
+        count.controls += n
+        count.controlsFailed += failed
       }
-      counts.set(label, one)
+      counts.set(label, count)
     }
   }
-  return [...counts].map(([label, one]) => ({ label, ...one }))
+  return [...counts].map(([label, count]) => ({ label, ...count }))
 }
 
-function gather(
+function buildAggregate(
   tallies: ReadonlyMap<StageSet, Tally>,
-  plain: ReadonlyMap<StageSet, Tally>,
+  uncapped: ReadonlyMap<StageSet, Tally>,
   conflicts: ReadonlySet<string>
 ): Fold {
   const sum = (arm: 'treated' | 'control', pick: (tally: Tally) => number, from = tallies) => {
-    let all = 0
-    for (const [{ options }, tally] of from) if (options.arm === arm) all += pick(tally)
-    return all
+    let total = 0
+    for (const [{ options }, tally] of from) if (options.arm === arm) total += pick(tally)
+    return total
   }
-  let controls: ReturnType<typeof distinct> | null = null
+  let controls: ReturnType<typeof countDistinctControls> | null = null
   const readings = new Map<number, readonly Readings[]>()
   return {
-    blocks: blocksOf(tallies),
+    blocks: buildBlocks(tallies),
     x: sum('treated', (tally) => tally.failed),
     n: sum('treated', (tally) => tally.enrolled),
-    failed: sum('treated', (tally) => tally.failed, plain),
+    failed: sum('treated', (tally) => tally.failed, uncapped),
     done: sum('treated', (tally) => tally.done),
     controlsEnrolled: sum('control', (tally) => tally.enrolled),
-    strata: strataOf(tallies),
-    stages: stagesOf(plain),
+    strata: countStrata(tallies),
+    stages: countStages(uncapped),
     readings: (metric) => {
-      const held = readings.get(metric) ?? readingsOf([...tallies.keys()], metric, conflicts)
-      readings.set(metric, held)
-      return held
+      const cached = readings.get(metric) ?? readingsOf([...tallies.keys()], metric, conflicts)
+      readings.set(metric, cached)
+      return cached
     },
-    distinctControls: () => (controls ??= distinct([...tallies.keys()], conflicts)),
+    distinctControls: () => (controls ??= countDistinctControls([...tallies.keys()], conflicts)),
     silence: (nowMs) => ({
       treated: sum('treated', ({ silentFrom }) => countBelow(silentFrom, nowMs)),
       controls: sum('control', ({ silentFrom }) => countBelow(silentFrom, nowMs))
@@ -240,7 +242,7 @@ function gather(
 }
 
 /** Pairs the arms of each (stage, stratum) into blocks, one per checkpoint with a failure. */
-function blocksOf(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[] {
+function buildBlocks(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[] {
   const pairs = new Map<string, { set: StageSet; treated?: Tally; control?: Tally }>()
   for (const [set, tally] of tallies) {
     const key = `${set.options.stage} ${set.options.stratum}`
@@ -255,10 +257,10 @@ function blocksOf(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[] {
       const x = treated?.failedAt[checkpoint] ?? 0
       const y = control?.failedAt[checkpoint] ?? 0
       if (x + y === 0) continue
-      // While a stage bakes everybody enrolled is watched. Later a control that may have switched
-      // counts only with what it has said: fewer controls beside as many failures acquit (§4).
-      const count = checkpoint < inBake ? enrolledLeft : watched
-      const nT = enrolledLeft(treated, checkpoint)
+      // During the bake every enrolled node is observed. Afterwards, a control that may have
+      // upgraded counts only for the checkpoints it reported, which errs in favour of the release.
+      const count = checkpoint < inBake ? survivorCount : atRiskCount
+      const nT = survivorCount(treated, checkpoint)
       blocks.push({ stage, checkpoint, stratum, x, y, nT, nC: count(control, checkpoint) })
     }
   }
@@ -267,46 +269,46 @@ function blocksOf(tallies: ReadonlyMap<StageSet, Tally>): readonly FoldBlock[] {
   )
 }
 
-/** Enrolled and not failed before; the silent stay in, as not failed. */
-function enrolledLeft(tally: Tally | undefined, checkpoint: number): number {
+/** Enrolled nodes that had not failed before the checkpoint, including silent ones. */
+function survivorCount(tally: Tally | undefined, checkpoint: number): number {
   if (tally === undefined) return 0
   return tally.failedAt.slice(0, checkpoint).reduce((left, failed) => left - failed, tally.enrolled)
 }
 
-function watched(tally: Tally | undefined, checkpoint: number): number {
+function atRiskCount(tally: Tally | undefined, checkpoint: number): number {
   return tally?.atRisk[checkpoint] ?? 0
 }
 
-function strataOf(tallies: ReadonlyMap<StageSet, Tally>): readonly StratumCount[] {
+function countStrata(tallies: ReadonlyMap<StageSet, Tally>): readonly StratumCount[] {
   const out = new Map<number, { stratum: number; x: number; n: number }>()
   for (const [{ options }, tally] of tallies) {
     if (options.arm === 'control') continue
     const { stratum } = options
-    const at = out.get(stratum) ?? { stratum, x: 0, n: 0 }
-    at.x += tally.failed
-    at.n += tally.enrolled
-    out.set(stratum, at)
+    const count = out.get(stratum) ?? { stratum, x: 0, n: 0 }
+    count.x += tally.failed
+    count.n += tally.enrolled
+    out.set(stratum, count)
   }
   return [...out.values()].toSorted((a, b) => a.stratum - b.stratum)
 }
 
-function stagesOf(tallies: ReadonlyMap<StageSet, Tally>): readonly StageCount[] {
+function countStages(tallies: ReadonlyMap<StageSet, Tally>): readonly StageCount[] {
   const out: { -readonly [K in keyof StageCount]: StageCount[K] }[] = []
   for (const [{ options }, tally] of tallies) {
     const { stage } = options
-    const at = (out[stage] ??= { stage, treated: 0, controls: 0, treatedFailed: 0, treatedDone: 0 })
+    const count = (out[stage] ??= { stage, treated: 0, controls: 0, treatedFailed: 0, treatedDone: 0 })
     if (options.arm === 'control') {
-      at.controls += tally.enrolled
+      count.controls += tally.enrolled
       continue
     }
-    at.treated += tally.enrolled
-    at.treatedFailed += tally.failed
-    at.treatedDone += tally.done
+    count.treated += tally.enrolled
+    count.treatedFailed += tally.failed
+    count.treatedDone += tally.done
   }
   return out
 }
 
-function distinct(
+function countDistinctControls(
   sets: readonly StageSet[],
   conflicts: ReadonlySet<string>
 ): { readonly failed: number; readonly enrolled: number } {
@@ -323,7 +325,7 @@ function distinct(
   return { failed: failed.size, enrolled: enrolled.size }
 }
 
-/** How many of an ascending list lie below `value`. */
+/** Number of elements of an ascending list that are below `value`. */
 function countBelow(sorted: readonly number[], value: number): number {
   let low = 0
   let high = sorted.length

@@ -1,54 +1,54 @@
 import { evidenceHeldBytesMax } from '../../base/limits.ts'
 
-/** Evidence that goes as one when there is too much of it. */
+/** A unit of evidence that is evicted as a whole. */
 export interface Load {
-  /** What it takes in memory. */
+  /** Estimated memory use. */
   readonly bytes: number
   drop(): void
 }
 
-/** What evidence takes, all together, and what of it may go, the first to go first. */
+/** The total memory used by evidence, and the evictable units in eviction order. */
 export interface Cargo {
   readonly bytes: number
   readonly loose: Iterable<Load>
 }
 
-/** Measured in Node 20, beside the bytes of the wire form: objects, ids, places, and the view. */
+/** Memory overhead per item in bytes, excluding the wire form. Measured on Node 20. */
 export const SIZE = { statement: 260, reporter: 700, census: 1_200, voice: 1_900 } as const
 
-/** Statements between two looks: they take less than a thirtieth of the whole. */
-const lookEvery = 1_024
+/** Records between checks. This many use less than a thirtieth of the default budget. */
+const checkInterval = 1_024
 
 /**
- * Holds all evidence below one number of bytes. What is over goes whole and is not asked for again;
- * where nothing may go any more, no new report is taken in, and a rollout that lacks some holds.
+ * Keeps evidence within a memory limit. Evicted units are not accepted again. If nothing more can
+ * be evicted, new reports are ignored, and a rollout that needs them holds.
  */
 export class Ceiling {
   readonly #max: number
-  readonly #cargo: () => Cargo
-  #news = 0
+  readonly #measure: () => Cargo
+  #received = 0
   #isFull = false
 
-  constructor(cargo: () => Cargo, max = evidenceHeldBytesMax) {
-    this.#cargo = cargo
+  constructor(measure: () => Cargo, max = evidenceHeldBytesMax) {
+    this.#measure = measure
     this.#max = max
   }
 
-  /** Counts one statement that came; true while there is no room for it. */
+  /** Counts an incoming record and returns whether the budget is exhausted. */
   isFull(): boolean {
-    this.#news += 1
-    if (this.#news % lookEvery === 0) this.look()
+    this.#received += 1
+    if (this.#received % checkInterval === 0) this.look()
     return this.#isFull
   }
 
   look(): void {
-    const { bytes, loose } = this.#cargo()
-    let left = bytes
-    for (const load of loose) {
-      if (left <= this.#max) break
-      left -= load.bytes
-      load.drop()
+    const { bytes, loose } = this.#measure()
+    let remaining = bytes
+    for (const unit of loose) {
+      if (remaining <= this.#max) break
+      remaining -= unit.bytes
+      unit.drop()
     }
-    this.#isFull = left > this.#max
+    this.#isFull = remaining > this.#max
   }
 }

@@ -11,59 +11,58 @@ import type { Seated } from '../weights.ts'
 import type { Offer, SetRef, SetView } from '../ports.ts'
 import { ones } from './stage-set.ts'
 
-/** Memberships are a set of their own: those of the slots that everybody knows. */
+/** The gossip set that holds the memberships of the common slots. */
 const membershipRef: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
 
-/** How many memberships are held. */
+/** Limits on the number of stored memberships. */
 export interface Places {
-  /** Of slots that everybody knows, whether their nodes speak or not. */
+  /** For the common slots, which every node stores whether or not they report. */
   readonly common: number
-  /** Of other nodes, which spoke: a rollout in 18 stages hears 14,400 of them. */
+  /** For other nodes that have reported. An 18-stage rollout has 14,400 of them. */
   readonly others: number
 }
 
 const defaults: Places = { common: 4_096, others: 16_384 }
 
-interface Held {
+interface StoredMembership {
   readonly wire: Bytes
   readonly node: string
   readonly slotId: string
 }
 
 /**
- * Who sits in which slot, and the bytes that say so. In a fleet of more than `common` slots the
- * memberships of all others travel with what their nodes say (`vouch`), and are held while somebody
- * asks for them.
+ * Stores memberships and resolves node keys to seats. Memberships outside the common slots are sent
+ * along with their nodes' evidence (see `vouch`) and retained while in use.
  */
 export class MembershipBook {
   readonly #slots: Slots
-  readonly #places: Places
-  /** Hex of the key of this node, whose seat is never given away. */
-  readonly #own: string
+  readonly #limits: Places
+  /** This node's hex key. Its membership is never evicted. */
+  readonly #ownKey: string
   readonly #common: CommonSlots
-  readonly #wires = new Map<string, Held>()
+  readonly #wires = new Map<string, StoredMembership>()
   readonly #seats = new Map<string, PoolSeat>()
-  /** Nodes whose seat was asked for since others last had to go. */
-  readonly #asked = new Set<string>()
+  /** Nodes whose seat was looked up since the last eviction. */
+  readonly #recentlyUsed = new Set<string>()
   #view: SetView | null = null
   #tiers: Tiers | null = null
   #seated: readonly Seated[] | null = null
 
-  constructor(believed: Believed, own?: Bytes, places = defaults) {
-    this.#slots = new Slots(believed)
-    this.#places = places
-    this.#own = own === undefined ? '' : toHex(own)
-    this.#common = new CommonSlots(places.common)
+  constructor(trustState: Believed, ownKey?: Bytes, limits = defaults) {
+    this.#slots = new Slots(trustState)
+    this.#limits = limits
+    this.#ownKey = ownKey === undefined ? '' : toHex(ownKey)
+    this.#common = new CommonSlots(limits.common)
   }
 
-  /** The next one needs the place of another. */
+  /** Whether adding a membership requires an eviction. */
   get isFull(): boolean {
-    return this.#wires.size >= this.#places.common + this.#places.others
+    return this.#wires.size >= this.#limits.common + this.#limits.others
   }
 
   /**
-   * Takes in a membership; one that everybody is to know is spread. A slot that two keys claim is
-   * absent: the clash is kept as its proof (S103).
+   * Adds a membership, to be relayed if its slot is common. If two keys claim one slot, neither
+   * counts, and both memberships are kept as proof (S103).
    */
   offer(wire: Bytes, network: Bytes, nowMs: number): Offer {
     const membership = decodeMembership(wire, network)
@@ -72,26 +71,26 @@ export class MembershipBook {
     const hex = toHex(id)
     const base = { id, ref: membershipRef }
     if (this.#wires.has(hex)) return { ...base, answer: 'duplicate', spread: 'none' }
-    if (this.isFull && !this.#makeRoom()) return { ...base, answer: 'ignored', spread: 'none' }
-    const seated = this.#slots.addMembership(membership, nowMs)
-    if (seated.tag === 'refused') {
-      const answer = seated.code === 'BAD_SIGNATURE' ? 'rejected' : 'ignored'
+    if (this.isFull && !this.#evictUnused()) return { ...base, answer: 'ignored', spread: 'none' }
+    const result = this.#slots.addMembership(membership, nowMs)
+    if (result.tag === 'refused') {
+      const answer = result.code === 'BAD_SIGNATURE' ? 'rejected' : 'ignored'
       return { ...base, answer, spread: 'none' }
     }
-    const isClash = seated.tag === 'clash'
-    const isProof =
-      isClash && seated.proof.every((one) => toHex(certificateId(one.certificate)) !== hex)
-    if (isProof) return { ...base, answer: 'ignored', spread: 'none' }
-    const slotId = isClash ? seated.slotId : seated.seat.slotId
+    const isClash = result.tag === 'clash'
+    const isSurplusClaim =
+      isClash && result.proof.every((claim) => toHex(certificateId(claim.certificate)) !== hex)
+    if (isSurplusClaim) return { ...base, answer: 'ignored', spread: 'none' }
+    const slotId = isClash ? result.slotId : result.seat.slotId
     const node = toHex(certificate.node)
     this.#wires.set(hex, { wire: membership.wire, node, slotId })
-    const isNews = this.#common.add(slotId) || isClash
-    if (isNews) this.#changed()
+    const shouldRelay = this.#common.add(slotId) || isClash
+    if (shouldRelay) this.#clearCaches()
     else this.#seats.delete(node)
-    return { ...base, answer: 'accepted', spread: isNews ? 'eager' : 'none' }
+    return { ...base, answer: 'accepted', spread: shouldRelay ? 'eager' : 'none' }
   }
 
-  /** The membership without which others cannot read this evidence; null: they have it. */
+  /** The membership that peers need to accept this evidence, or null if they already have it. */
   vouch(evidence: Bytes): Bytes | null {
     if (!this.#common.isPart) return null
     const seat = this.#slots.slotOf(signerIn(evidence))
@@ -99,32 +98,32 @@ export class MembershipBook {
     return this.get(toHex(certificateId(seat.certificate)))
   }
 
-  /** The seat of a reporting key, or null: unknown, revoked or doubled. */
+  /** The seat of a node key, or null if it is unknown, revoked or in a contested slot. */
   seatOf(hex: string, nodeKey: Bytes): PoolSeat | null {
-    const seat = this.#seats.get(hex) ?? this.#look(hex, nodeKey)
-    if (seat !== null && this.#common.isPart) this.#asked.add(hex)
+    const seat = this.#seats.get(hex) ?? this.#lookUpSeat(hex, nodeKey)
+    if (seat !== null && this.#common.isPart) this.#recentlyUsed.add(hex)
     return seat
   }
 
-  setBelieved(believed: Believed): void {
-    this.#slots.setBelieved(believed)
+  setBelieved(trustState: Believed): void {
+    this.#slots.setBelieved(trustState)
     this.#common.reset(this.#slots.claimed())
-    this.#changed()
+    this.#clearCaches()
   }
 
-  /** Seats by tier, of the slots that everybody knows. */
+  /** Number of common seats in each tier. */
   tiers(): Tiers {
     this.#tiers ??= this.seated().reduce<[number, number, number]>(
-      (all, { seat }) => {
-        all[seat.lag]++
-        return all
+      (counts, { seat }) => {
+        counts[seat.lag]++
+        return counts
       },
       [0, 0, 0]
     )
     return this.#tiers
   }
 
-  /** Who sits in these, and this node; the same list until one comes or goes. */
+  /** The common seats and this node's. Returns the same array until they change. */
   seated(): readonly Seated[] {
     this.#seated ??= this.#slots
       .seats()
@@ -133,7 +132,7 @@ export class MembershipBook {
     return this.#seated
   }
 
-  /** Slots that count for nobody because two keys claim them. */
+  /** Number of slots claimed by two keys. */
   doubled(): number {
     return this.#slots.clashes().length
   }
@@ -146,16 +145,16 @@ export class MembershipBook {
     if (this.#view !== null) return this.#view
     const members = [...this.#wires]
       .filter(([, { slotId }]) => this.#common.has(slotId))
-      .map(([hex, held]) => ({ id: fromHex(hex), wire: held.wire }))
+      .map(([hex, stored]) => ({ id: fromHex(hex), wire: stored.wire }))
     this.#view = { ref: membershipRef, count: members.length, kthRank: ones(), members }
     return this.#view
   }
 
   #isCounted({ slotId, certificate }: Seat): boolean {
-    return this.#common.has(slotId) || toHex(certificate.node) === this.#own
+    return this.#common.has(slotId) || toHex(certificate.node) === this.#ownKey
   }
 
-  #look(hex: string, nodeKey: Bytes): PoolSeat | null {
+  #lookUpSeat(hex: string, nodeKey: Bytes): PoolSeat | null {
     const seat = this.#slots.slotOf(nodeKey)
     if (seat === null) return null
     const found = poolSeatOf(seat)
@@ -163,19 +162,19 @@ export class MembershipBook {
     return found
   }
 
-  /** Lets those go that not everybody knows and nobody asked for; false if there are none. */
-  #makeRoom(): boolean {
+  /** Evicts memberships that are neither common nor recently used. Returns false if still full. */
+  #evictUnused(): boolean {
     for (const [hex, { node, slotId }] of this.#wires) {
-      if (node === this.#own || this.#asked.has(node) || this.#common.has(slotId)) continue
+      if (node === this.#ownKey || this.#recentlyUsed.has(node) || this.#common.has(slotId)) continue
       this.#wires.delete(hex)
       this.#slots.forget(fromHex(node))
       this.#seats.delete(node)
     }
-    this.#asked.clear()
+    this.#recentlyUsed.clear()
     return !this.isFull
   }
 
-  #changed(): void {
+  #clearCaches(): void {
     this.#seats.clear()
     this.#view = null
     this.#tiers = null

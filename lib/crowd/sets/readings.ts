@@ -1,58 +1,58 @@
 import type { StageSet } from './stage-set.ts'
 
-/** One block of a metric: a bucket per node that had data before, larger is worse. */
+/** One metric in one stage and stratum: a bucket per node with a baseline. Larger is worse. */
 export interface Readings {
   readonly treated: readonly number[]
   readonly controls: readonly number[]
 }
 
-/** Readings before and none after. */
-const worst = 32_767
+/** The bucket of a node that had a baseline but failed without a reading. */
+const worstBucket = 32_767
 
 /**
- * The blocks of one metric. A block counts once nine tenths of those with data from before have
- * answered in both arms: who is slow to answer may be slow for a reason (docs/gate.md §2).
+ * Collects one metric's readings by stage and stratum. A block counts only once 90% of the nodes
+ * with a baseline have reported in both arms, since late reporters may be the slow ones.
  */
 export function readingsOf(
   sets: readonly StageSet[],
   metric: number,
-  without: ReadonlySet<string>
+  excluded: ReadonlySet<string>
 ): readonly Readings[] {
-  const blocks = new Map<number, { treated: Arm; controls: Arm }>()
+  const blocks = new Map<number, { treated: ArmReadings; controls: ArmReadings }>()
   for (const set of sets) {
     const { stage, stratum, arm } = set.options
     const key = stage * 256 + stratum
-    const block = blocks.get(key) ?? { treated: nothing, controls: nothing }
-    const part = armOf(set, metric, without)
-    blocks.set(key, arm === 'treated' ? { ...block, treated: part } : { ...block, controls: part })
+    const block = blocks.get(key) ?? { treated: emptyArm, controls: emptyArm }
+    const readings = readArm(set, metric, excluded)
+    blocks.set(key, arm === 'treated' ? { ...block, treated: readings } : { ...block, controls: readings })
   }
   return [...blocks]
     .toSorted(([a], [b]) => a - b)
     .map(([, block]) => block)
-    .filter(({ treated, controls }) => isAnswered(treated) && isAnswered(controls))
+    .filter(({ treated, controls }) => hasEnoughReadings(treated) && hasEnoughReadings(controls))
     .map(({ treated, controls }) => ({ treated: treated.buckets, controls: controls.buckets }))
 }
 
-interface Arm {
+interface ArmReadings {
   readonly asked: number
   readonly buckets: readonly number[]
 }
 
-const nothing: Arm = { asked: 0, buckets: [] }
+const emptyArm: ArmReadings = { asked: 0, buckets: [] }
 
-function isAnswered({ asked, buckets }: Arm): boolean {
-  return asked > 0 && buckets.length * 10 >= asked * 9
+function hasEnoughReadings({ asked: expected, buckets }: ArmReadings): boolean {
+  return expected > 0 && buckets.length * 10 >= expected * 9
 }
 
-function armOf(set: StageSet, metric: number, without: ReadonlySet<string>): Arm {
-  let asked = 0
+function readArm(set: StageSet, metric: number, excluded: ReadonlySet<string>): ArmReadings {
+  let expected = 0
   const buckets: number[] = []
   for (const { hex, live } of set.counted()) {
-    if (without.has(hex) || ((live.dataMask >> metric) & 1) === 0) continue
-    asked++
-    const told = live.metrics.find((one) => one.metric === metric)
-    if (told !== undefined) buckets.push(told.bucket)
-    else if (live.result === 'fail') buckets.push(worst)
+    if (excluded.has(hex) || ((live.dataMask >> metric) & 1) === 0) continue
+    expected++
+    const reading = live.metrics.find((entry) => entry.metric === metric)
+    if (reading !== undefined) buckets.push(reading.bucket)
+    else if (live.result === 'fail') buckets.push(worstBucket)
   }
-  return { asked, buckets }
+  return { asked: expected, buckets }
 }

@@ -1,3 +1,4 @@
+/** Tracks one node's reports in a stage and detects contradictions among them. */
 import { fromChars, fromHex, toChars, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Cause, Evidence, Metric } from '../../records/evidence/evidence.ts'
 import type { Arm } from '../bands.ts'
@@ -5,12 +6,12 @@ import type { U64 } from '../draws.ts'
 import type { SetView } from '../ports.ts'
 
 /**
- * One verified statement of a reporter, without what can be computed again. A rollout in 18 stages
- * leaves a hundred thousand of them: as text each takes a third of what it took as bytes.
+ * A verified report in compact form. An 18-stage rollout produces about 100,000, and strings take a
+ * third of the memory of byte arrays.
  */
 export interface Said {
   readonly idHex: string
-  /** Its wire form, a character per byte. */
+  /** The wire form, one character per byte. */
   readonly chars: string
   /** 0 for Enrol, checkpoint + 1 for Outcome. */
   readonly seq: number
@@ -21,41 +22,41 @@ export interface Said {
   readonly metrics: readonly Metric[]
 }
 
-/** What one node said about one stage. */
+/** One node's reports for one stage. */
 export interface Reporter {
   readonly hex: string
   readonly key: Bytes
   readonly arm: Arm
   readonly stage: number
   readonly rank: U64
-  /** Of a control: the stage in which it switches itself; Infinity if only the end reaches it. */
+  /** For a control, the stage in which it upgrades; Infinity if only on completion. */
   readonly ownStage: number
   /** Operator whose failures are capped together (S102). */
   readonly operator: string
-  /** When its enrolment was first heard here, in ms. It gates widening only, never a halt. */
+  /** When its enrolment was first received, in ms. Affects widening only, never a halt. */
   heardMs: number
   said: readonly Said[]
-  /** The highest sequence number: the one live statement. */
+  /** The report with the highest sequence number. */
   live: Said
-  /** The statements contradict each other; together they are the proof. */
+  /** The reports contradict each other and are kept as proof. */
   conflict: boolean
 }
 
 /**
- * Statements kept of one reporter. Six sequence numbers exist, so seven always contradict: keeping
- * the seven smallest ids never loses a proof, and every order of arrival ends alike.
+ * There are six sequence numbers, so any seven reports contain a contradiction. Keeping the seven
+ * smallest ids never loses a proof and is independent of arrival order.
  */
-const saidMax = 7
+const maxReports = 7
 
-/** A statement as the fold needs it; null if it is neither enrol nor outcome. */
+/** Converts evidence to a report. Returns null unless it is an enrolment or an outcome. */
 export function saidOf(evidence: Evidence, id: Bytes): Said | null {
   const { body, seq } = evidence
   const idHex = toHex(id)
   const chars = toChars(evidence.wire)
   if (body.tag === 'enrol') {
     const { dataMask } = body.enrol
-    const nothing = { result: 'none', cause: 'none', tries: 0, metrics: noMetrics } as const
-    return { idHex, chars, seq, dataMask, ...nothing }
+    const noOutcome = { result: 'none', cause: 'none', tries: 0, metrics: noMetrics } as const
+    return { idHex, chars, seq, dataMask, ...noOutcome }
   }
   if (body.tag !== 'outcome') return null
   const { dataMask, result, cause, tries } = body.outcome
@@ -65,30 +66,30 @@ export function saidOf(evidence: Evidence, id: Bytes): Said | null {
 
 const noMetrics: readonly Metric[] = []
 
-/** Takes a verified statement in; false if nothing that others should hear has changed. */
-export function hear(reporter: Reporter, said: Said): boolean {
-  if (reporter.said.some((held) => held.idHex === said.idHex)) return false
-  const all = [...reporter.said, said]
+/** Adds a verified report. Returns whether it should be relayed. */
+export function hear(reporter: Reporter, report: Said): boolean {
+  if (reporter.said.some((existing) => existing.idHex === report.idHex)) return false
+  const all = [...reporter.said, report]
   all.sort((a, b) => (a.idHex < b.idHex ? -1 : 1))
   const wasConflict = reporter.conflict
-  const before = reporter.live
-  reporter.said = all.slice(0, saidMax)
+  const previous = reporter.live
+  reporter.said = all.slice(0, maxReports)
   reporter.conflict = contradicts(reporter.said)
   reporter.live = reporter.said.reduce((a, b) => (b.seq > a.seq ? b : a))
-  // a lower number that fits changes nothing, it is kept to notice a contradiction later
-  return reporter.conflict ? !wasConflict || reporter.said.includes(said) : before !== reporter.live
+  // A consistent older report is kept only to detect later contradictions.
+  return reporter.conflict ? !wasConflict || reporter.said.includes(report) : previous !== reporter.live
 }
 
-/** What is advertised: the live statement, or all of them when they are the proof. */
+/** The reports to advertise: the latest, or all of them if they prove a conflict. */
 export function advertised(reporter: Reporter): SetView['members'] {
-  const told = reporter.conflict ? reporter.said : [reporter.live]
-  return told.map(({ idHex, chars }) => ({ id: fromHex(idHex), wire: fromChars(chars) }))
+  const reports = reporter.conflict ? reporter.said : [reporter.live]
+  return reports.map(({ idHex, chars }) => ({ id: fromHex(idHex), wire: fromChars(chars) }))
 }
 
-/** Other bytes at one number, another mask, or anything after a failure (docs/gate.md §4). */
-function contradicts(said: readonly Said[]): boolean {
-  return said.some((a, i) =>
-    said.some(
+/** Detects a reused sequence number, a changed data mask, or a report after a failure. */
+function contradicts(reports: readonly Said[]): boolean {
+  return reports.some((a, i) =>
+    reports.some(
       (b, j) =>
         j > i &&
         (a.seq === b.seq ||

@@ -11,13 +11,13 @@ import type { PoolSeat } from './seats.ts'
 import { StageSet } from './stage-set.ts'
 import { VerdictSet, wordNumber, type Reading, type Word } from './verdicts.ts'
 
-/** A report before it is said: where it would stand. */
+/** The set and rank that a report would have. */
 export interface ReportPlace {
   readonly stage: number
   readonly arm: Arm
   readonly stratum: number
   readonly rank: bigint
-  /** A hold has called up as many reporters again. */
+  /** Whether a hold has doubled the number of reporters. */
   readonly calledUp?: boolean
 }
 
@@ -27,7 +27,7 @@ export interface Node {
   readonly key: Bytes
 }
 
-/** One report as it is about to be taken in: everything known before its signature is checked. */
+/** A report to add, with its signer's hex key and seat. */
 export interface Claim {
   readonly evidence: Evidence
   readonly hex: string
@@ -36,31 +36,31 @@ export interface Claim {
   readonly nowMs: number
 }
 
-/** The evidence of one release and resume number: stage sets, verdicts, and their fold. */
+/** The evidence for one release and resume number: stage sets, verdicts and their aggregate. */
 export class Room {
   rollout: Rollout
   readonly verdicts = new VerdictSet()
   readonly #sets = new Map<string, StageSet>()
-  readonly #folder: Folder
+  readonly #aggregator: Folder
   readonly #isSeated: (node: Node) => boolean
-  #reading: { readonly version: number; readonly reading: Reading } | null = null
-  #fold: { readonly version: number; readonly fold: Fold } | null = null
+  #verdictCache: { readonly version: number; readonly reading: Reading } | null = null
+  #aggregateCache: { readonly version: number; readonly fold: Fold } | null = null
   #version = 0
-  /** Its reports had to go: none is taken in again, or they would come back from the next peer. */
-  #isShut = false
+  /** Set once the reports are evicted, so that peers cannot fill the sets again. */
+  #isEvicted = false
 
   constructor(rollout: Rollout, isSeated: (node: Node) => boolean) {
     this.rollout = rollout
-    this.#folder = new Folder(rollout)
+    this.#aggregator = new Folder(rollout)
     this.#isSeated = isSeated
   }
 
-  /** Rises with every change of the stage sets. */
+  /** Incremented on every change to the stage sets. */
   get version(): number {
     return this.#version
   }
 
-  /** Arm that the hash gives this node in a stage, or null if it has no part in it. */
+  /** The arm drawn for the signer in the report's stage, or null if it is in neither. */
   armOf(evidence: Evidence, seat: PoolSeat): Arm | null {
     const { body, stage } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return null
@@ -70,7 +70,7 @@ export class Room {
     return armOf(bands, stage, { u, who: whoOf(stratum), lag: lagIn(this.rollout, seat) })
   }
 
-  /** Stage in which a control switches itself: from then on it may say no more. */
+  /** The stage in which a control upgrades, after which it may stop reporting as a control. */
   #ownStage({ body, signer }: Evidence, arm: Arm, seat: PoolSeat): number {
     if (arm === 'treated' || (body.tag !== 'enrol' && body.tag !== 'outcome')) return 0
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
@@ -85,24 +85,24 @@ export class Room {
     return set?.hasRoom(this.#rank(evidence), hex) ?? false
   }
 
-  /** Whether exactly this statement is held. */
+  /** Whether this exact report is stored. */
   holds(evidence: Evidence, arm: Arm, hex: string, idHex: string): boolean {
-    const held = this.#setFor(evidence, arm)?.reporters.get(hex)
-    return held?.said.some((said) => said.idHex === idHex) ?? false
+    const existing = this.#setFor(evidence, arm)?.reporters.get(hex)
+    return existing?.said.some((report) => report.idHex === idHex) ?? false
   }
 
-  /** Takes a verified report in. */
+  /** Adds a verified report. Returns whether it should be relayed. */
   add({ evidence, hex, seat, id, nowMs }: Claim, arm: Arm): boolean {
     const set = this.#setFor(evidence, arm)
-    const said = saidOf(evidence, id)
-    if (set === null || said === null) return false
-    const held = set.reporters.get(hex)
-    if (held !== undefined) {
-      const changed = hear(held, said)
+    const report = saidOf(evidence, id)
+    if (set === null || report === null) return false
+    const existing = set.reporters.get(hex)
+    if (existing !== undefined) {
+      const changed = hear(existing, report)
       if (changed) this.#touch(set)
       return changed
     }
-    const fresh: Reporter = {
+    const reporter: Reporter = {
       hex,
       key: evidence.signer,
       arm,
@@ -111,41 +111,41 @@ export class Room {
       ownStage: this.#ownStage(evidence, arm, seat),
       operator: seat.operator,
       heardMs: nowMs,
-      said: [said],
-      live: said,
+      said: [report],
+      live: report,
       conflict: false
     }
-    const isIn = set.insert(fresh)
-    if (isIn) this.#touch(set)
-    return isIn
+    const isInserted = set.insert(reporter)
+    if (isInserted) this.#touch(set)
+    return isInserted
   }
 
   fold(): Fold {
-    if (this.#fold?.version !== this.#version) {
-      this.#fold = { version: this.#version, fold: this.#folder.fold([...this.#sets.values()]) }
+    if (this.#aggregateCache?.version !== this.#version) {
+      this.#aggregateCache = { version: this.#version, fold: this.#aggregator.fold([...this.#sets.values()]) }
     }
-    return this.#fold.fold
+    return this.#aggregateCache.fold
   }
 
-  /** Reporters of plan *small*: everybody who enrolled. */
+  /** All reporters. In a small plan, that is every enrolled node. */
   reporters(): readonly Reporter[] {
     return [...this.#sets.values()].flatMap((set) => set.byRank())
   }
 
-  /** "While the own set lacks k better": whether fewer than the k in force lie before `rank`. */
+  /** Whether a report is still needed: its set has fewer than k reporters of lower rank. */
   lacks({ stage, arm, stratum, rank, calledUp }: ReportPlace): boolean {
-    const set = this.#sets.get(keyOf(stage, arm, stratum))
+    const set = this.#sets.get(setKey(stage, arm, stratum))
     if (set === undefined) return true
     const { k, more } = set.options
     return set.isAmong(calledUp === true ? more : k, { rank, hex: '' })
   }
 
-  /** Whether anybody has reported on it. */
+  /** Whether any node has reported. */
   get isReported(): boolean {
     return [...this.#sets.values()].some(({ reporters }) => reporters.size > 0)
   }
 
-  /** Statements that later ones replaced: the first to go. */
+  /** Reports replaced by later ones, which are evicted first. */
   earlier(): Load {
     const bytes = this.#sizes().reduce((sum, { earlier }) => sum + earlier, 0)
     const drop = (): void => {
@@ -154,40 +154,40 @@ export class Room {
     return { bytes, drop }
   }
 
-  /** All its reports; verdicts stay. */
+  /** All reports as one evictable unit. Verdicts are not included. */
   reports(): Load {
     const bytes = this.#sizes().reduce((sum, size) => sum + size.bytes, 0)
     const drop = (): void => {
       this.#sets.clear()
-      this.#isShut = true
+      this.#isEvicted = true
       this.#version++
     }
     return { bytes, drop }
   }
 
-  /** Takes out whose slot is gone, doubled or revoked. */
+  /** Removes reporters whose slot is unknown, contested or revoked. */
   keep(): void {
     for (const set of this.#sets.values()) {
       const before = set.version
       set.keep(this.#isSeated)
       if (set.version !== before) this.#version++
     }
-    this.#reading = null
+    this.#verdictCache = null
   }
 
-  /** What the drawn voters say, counted once per change. */
+  /** The majority verdict of the drawn voters, cached until it changes. */
   reading(): Reading {
     const { version } = this.verdicts
-    if (this.#reading?.version !== version) {
+    if (this.#verdictCache?.version !== version) {
       const reading = this.verdicts.read(this.rollout.bands.nodes, this.#isSeated)
-      this.#reading = { version, reading }
+      this.#verdictCache = { version, reading }
     }
-    return this.#reading.reading
+    return this.#verdictCache.reading
   }
 
-  verdictRef(word: Word): SetRef {
+  verdictRef(kind: Word): SetRef {
     const { id, resume } = this.rollout
-    return { type: 35, subject: id.slice(0, 8), a: resume, b: wordNumber(word), c: 0 }
+    return { type: 35, subject: id.slice(0, 8), a: resume, b: wordNumber(kind), c: 0 }
   }
 
   refOf(evidence: Evidence, arm: Arm): SetRef | null {
@@ -218,16 +218,16 @@ export class Room {
 
   #setFor(evidence: Evidence, arm: Arm): StageSet | null {
     const { body, stage } = evidence
-    if (this.#isShut || (body.tag !== 'enrol' && body.tag !== 'outcome')) return null
+    if (this.#isEvicted || (body.tag !== 'enrol' && body.tag !== 'outcome')) return null
     const { stratum } = body.tag === 'enrol' ? body.enrol : body.outcome
-    const key = keyOf(stage, arm, stratum)
-    const held = this.#sets.get(key)
-    if (held !== undefined) return held
+    const key = setKey(stage, arm, stratum)
+    const existing = this.#sets.get(key)
+    if (existing !== undefined) return existing
     const band = this.rollout.bands.list[stage - 1]
-    // strata that nobody can be in are no sets
-    if (band === undefined || !isStratum(this.rollout, stratum)) return null
+    // Do not create sets for stages or strata that cannot exist.
+    if (band === undefined || !isValidStratum(this.rollout, stratum)) return null
     const set = new StageSet({
-      ref: this.#nameOf(stage, arm, stratum),
+      ref: this.#setRef(stage, arm, stratum),
       stage,
       arm,
       stratum,
@@ -240,24 +240,26 @@ export class Room {
     return set
   }
 
-  #nameOf(stage: number, arm: Arm, stratum: number): SetRef {
+  #setRef(stage: number, arm: Arm, stratum: number): SetRef {
     const { id, resume } = this.rollout
     const b = 2 * stage + (arm === 'treated' ? 1 : 0)
     return { type: 32, subject: id.slice(0, 8), a: resume, b, c: stratum }
   }
 }
 
-/** Checkpoints whose reports a bake waits for: ages up to three quarters of it, at least one. */
+/** Number of checkpoints a bake waits for: those in its first three quarters, at least one. */
 export function inBakeOf({ policy }: Rollout, bakeMs: number): number {
   const ages = policy.gate.checkpointsMs
   return Math.max(1, ages.filter((age) => age * 4 <= bakeMs * 3).length)
 }
 
-/** Low nibble: version before, 0 to 3. High nibble: platform and label, where there are several. */
-function isStratum(rollout: Rollout, stratum: number): boolean {
+/**
+ * The low nibble is the previous version (0 to 3), the high nibble the platform and label group.
+ */
+function isValidStratum(rollout: Rollout, stratum: number): boolean {
   return (stratum & 0x0f) <= 3 && stratum >> 4 < groupsOf(rollout)
 }
 
-function keyOf(stage: number, arm: Arm, stratum: number): string {
+function setKey(stage: number, arm: Arm, stratum: number): string {
   return `${stage} ${arm} ${stratum}`
 }

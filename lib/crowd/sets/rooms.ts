@@ -14,103 +14,103 @@ export interface RoomsOptions {
   readonly isSeated: (node: Node) => boolean
 }
 
-/** A room per rollout, and what may enter it: reports of the stages, and verdicts. */
+/** Validates stage reports and verdicts, and stores them by rollout. */
 export class Rooms {
-  readonly #options: RoomsOptions
-  #rooms = new Map<string, Room>()
+  readonly #deps: RoomsOptions
+  #byRelease = new Map<string, Room>()
   #bySubject = new Map<string, Room>()
 
-  constructor(believed: Believed, options: RoomsOptions) {
-    this.#options = options
-    this.setBelieved(believed)
+  constructor(trustState: Believed, deps: RoomsOptions) {
+    this.#deps = deps
+    this.setBelieved(trustState)
   }
 
-  /** A resume begins a new room: new reporters, E = 1. The integer sums of the old one are over. */
-  setBelieved(believed: Believed): void {
-    const rooms = new Map<string, Room>()
-    for (const [hex, rollout] of rolloutsOf(believed)) {
-      const held = this.#rooms.get(hex)
-      const same = held !== undefined && held.rollout.resume === rollout.resume
-      if (same) held.rollout = rollout
-      rooms.set(hex, same ? held : new Room(rollout, this.#options.isSeated))
+  /** Applies a new trust state. A resume discards a rollout's evidence and draws new reporters. */
+  setBelieved(trustState: Believed): void {
+    const byRelease = new Map<string, Room>()
+    for (const [hex, rollout] of rolloutsOf(trustState)) {
+      const existing = this.#byRelease.get(hex)
+      const same = existing !== undefined && existing.rollout.resume === rollout.resume
+      if (same) existing.rollout = rollout
+      byRelease.set(hex, same ? existing : new Room(rollout, this.#deps.isSeated))
     }
-    for (const [hex, room] of this.#rooms) {
-      // A new trust may come a moment before the signatures that carry a release over to it: what
-      // was heard of it must not be lost meanwhile (S91).
-      if (!rooms.has(hex) && believed.held.has(hex)) rooms.set(hex, room)
+    for (const [hex, entry] of this.#byRelease) {
+      // A new trust may arrive just before the release's signatures under it. Keep the evidence in
+      // the meantime (S91).
+      if (!byRelease.has(hex) && trustState.held.has(hex)) byRelease.set(hex, entry)
     }
-    this.#rooms = rooms
-    this.#bySubject = new Map([...rooms.values()].map((room) => [room.rollout.subject, room]))
+    this.#byRelease = byRelease
+    this.#bySubject = new Map([...byRelease.values()].map((entry) => [entry.rollout.subject, entry]))
   }
 
-  /** By the hex of the release id. */
+  /** Looks up a rollout by hex release id. */
   get(hex: string): Room | undefined {
-    return this.#rooms.get(hex)
+    return this.#byRelease.get(hex)
   }
 
   get all(): readonly Room[] {
-    return [...this.#rooms.values()]
+    return [...this.#byRelease.values()]
   }
 
-  /** The rollout that statements with this subject are about, whatever their resume number. */
+  /** The rollout for an evidence subject, regardless of resume number. */
   about(subject: Bytes): Rollout | undefined {
     return this.#bySubject.get(toHex(subject))?.rollout
   }
 
-  /** Takes out whose slot no longer counts. */
+  /** Removes reporters whose slot is no longer valid. */
   keep(): void {
-    for (const room of this.#rooms.values()) room.keep()
+    for (const entry of this.#byRelease.values()) entry.keep()
   }
 
   views(): readonly SetView[] {
-    return this.all.flatMap((room) => room.views())
+    return this.all.flatMap((entry) => entry.views())
   }
 
-  /** Takes in what a node says of itself in a stage; `hex` is its key, the signature comes last. */
+  /** Adds an enrolment or outcome, verifying the signature last. `hex` is the signer's key. */
   addReport(evidence: Evidence, hex: string, seat: PoolSeat, nowMs: number): Offer {
-    const room = this.#roomFor(evidence)
-    if (room === null || room.rollout.excluded.has(hex)) return ignored
-    if (seat.issuedMs >= room.rollout.reportersBeforeMs) return ignored
+    const entry = this.#entryFor(evidence)
+    if (entry === null || entry.rollout.excluded.has(hex)) return ignored
+    if (seat.issuedMs >= entry.rollout.reportersBeforeMs) return ignored
     const { body } = evidence
     if (body.tag !== 'enrol' && body.tag !== 'outcome') return ignored
-    // every reader computes the arm again: who reports out of turn counts for nothing (S58)
-    const arm = room.armOf(evidence, seat)
-    const said = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
-    if (arm === null || arm !== said) return ignored
-    if (!room.hasRoom(evidence, arm, hex)) return ignored
+    // Recompute the arm, so that a node cannot report out of turn (S58).
+    const arm = entry.armOf(evidence, seat)
+    const claimedArm = body.tag === 'enrol' ? body.enrol.arm : body.outcome.arm
+    if (arm === null || arm !== claimedArm) return ignored
+    if (!entry.hasRoom(evidence, arm, hex)) return ignored
     const id = evidenceId(evidence)
-    const ref = room.refOf(evidence, arm)
-    if (room.holds(evidence, arm, hex, toHex(id))) return { ...duplicate, id, ref }
-    if (!this.#options.verify(evidence)) return { ...rejected, id }
-    const isNews = room.add({ evidence, hex, seat, id, nowMs }, arm)
-    return isNews
+    const ref = entry.refOf(evidence, arm)
+    if (entry.holds(evidence, arm, hex, toHex(id))) return { ...duplicate, id, ref }
+    if (!this.#deps.verify(evidence)) return { ...rejected, id }
+    const isNew = entry.add({ evidence, hex, seat, id, nowMs }, arm)
+    return isNew
       ? { answer: 'accepted', id, spread: 'lazy', ref }
       : { answer: 'ignored', id, spread: 'none', ref }
   }
 
-  /** Takes in how a drawn voter says that the rollout stands. */
+  /** Adds a drawn voter's verdict on the rollout. */
   addVerdict(evidence: Evidence, hex: string, seat: PoolSeat): Offer {
-    const room = this.#roomFor(evidence)
-    if (room === null || evidence.body.tag !== 'verdict') return ignored
-    const { rollout, verdicts } = room
+    const entry = this.#entryFor(evidence)
+    if (entry === null || evidence.body.tag !== 'verdict') return ignored
+    const { rollout, verdicts } = entry
     if (rollout.excluded.has(hex) || seat.issuedMs >= rollout.votersBeforeMs) return ignored
     const { word } = evidence.body.verdict
     const rank = verdictRank(rollout.lottery, evidence.signer)
-    // the line is drawn with the size that was signed, so late readers draw the same one (S105)
+    // The cutoff uses the signed fleet size, so nodes that join late compute the same one (S105).
     if (rank >= verdictLine(rollout.bands.nodes) || !verdicts.hasRoom(word, rank, hex)) {
       return ignored
     }
     const id = evidenceId(evidence)
-    const ref = room.verdictRef(word)
+    const ref = entry.verdictRef(word)
     if (verdicts.holds(toHex(id), hex)) return { ...duplicate, id, ref }
-    if (!this.#options.verify(evidence)) return { ...rejected, id }
-    const isNews = verdicts.add(evidence, id, rank)
-    return { answer: isNews ? 'accepted' : 'ignored', id, spread: isNews ? 'eager' : 'none', ref }
+    if (!this.#deps.verify(evidence)) return { ...rejected, id }
+    const isNew = verdicts.add(evidence, id, rank)
+    return { answer: isNew ? 'accepted' : 'ignored', id, spread: isNew ? 'eager' : 'none', ref }
   }
 
-  #roomFor({ subject, interval }: Evidence): Room | null {
-    const room = this.#bySubject.get(toHex(subject))
-    // reports of an earlier resume number are history, of a later one not known here yet
-    return room !== undefined && room.rollout.resume === interval ? room : null
+  #entryFor({ subject, interval }: Evidence): Room | null {
+    const entry = this.#bySubject.get(toHex(subject))
+    // Ignore evidence for an earlier resume number, or for a later one not known yet.
+    return entry !== undefined && entry.rollout.resume === interval ? entry : null
   }
 }

@@ -1,27 +1,27 @@
 import type { Bytes } from '../../base/bytes.ts'
 import type { Seat } from '../../trust/membership.ts'
 
-/** What the pool must know of a reporting key: how old it is, and who runs it. */
+/** The attributes of a node's membership that determine how its evidence counts. */
 export interface PoolSeat {
   readonly issuedMs: number
-  /** Label of the operator; without one the invite counts as one (S102). */
+  /** The `operator` label. An invite without one counts as its own operator (S102). */
   readonly operator: string
-  /** Stages later by declared responsibility: 0 leaf, 1 normal, 2 critical. */
+  /** Stages of delay for the node's tier: 0 leaf, 1 normal, 2 critical. */
   readonly lag: 0 | 1 | 2
-  /** What its vote weighs, and its word on an era, as the invite says; absent: 1. */
+  /** Weight in votes and era decisions, from the invite. Default: 1. */
   readonly weight?: number
-  /** Its invite gives it a vote; absent: it has none. */
+  /** Whether the invite grants a vote. Default: false. */
   readonly mayVote?: boolean
-  /** All that the invite says of its nodes; absent: nothing. */
+  /** The invite's labels. */
   readonly labels?: Readonly<Record<string, string>>
 }
 
-/** In open membership every key may report: nothing bounds or dates it. */
+/** The seat shared by all keys under open membership, which has no slot or age limits. */
 export const openSeat: PoolSeat = { issuedMs: 0, operator: '', lag: 0, mayVote: true }
 
-/** Reads the labels of an invite. `tier` puts the least responsible first. */
+/** Derives a seat's attributes from its invite and certificate. */
 export function poolSeatOf({ invite, certificate }: Seat): PoolSeat {
-  const label = (name: string) => invite.labels.find((one) => one.name === name)?.value
+  const label = (name: string) => invite.labels.find((entry) => entry.name === name)?.value
   const tier = label('tier')
   return {
     issuedMs: certificate.issuedMs,

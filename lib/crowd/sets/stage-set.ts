@@ -5,44 +5,44 @@ import type { SetRef, SetView } from '../ports.ts'
 import { SIZE } from './load.ts'
 import { advertised, type Reporter } from './reporter.ts'
 
-/** How often a set keeps the k smallest ranks, whatever arrives and in whatever order. */
+/** The identity and size limits of a stage set. */
 export interface StageSetOptions {
   readonly ref: SetRef
   readonly stage: number
   readonly arm: Arm
   readonly stratum: number
   readonly k: number
-  /** How many are kept, for when a hold calls up more than the k that were signed. */
+  /** Reporters to store, including those a hold may request beyond the signed `k`. */
   readonly more: number
-  /** Ranks from here on speak only when they are called up. */
+  /** Nodes at or above this rank report only when a hold requests more reporters. */
   readonly line: U64
-  /** Checkpoints that are judged while the stage bakes. */
+  /** Number of checkpoints evaluated during the bake. */
   readonly inBake: number
 }
 
-/** Counts of one set: who enrolled, failed at a checkpoint, and was watched at one. */
+/** The counts of one set. `failedAt` and `atRisk` are indexed by checkpoint. */
 export interface Tally {
   readonly enrolled: number
   readonly failedAt: readonly number[]
-  /** Who was watched at a checkpoint: failed at it, passed it, or is still to say so. */
+  /** Nodes that failed at the checkpoint, passed it, or may still report on it. */
   readonly atRisk: readonly number[]
   /** Failed, or past the last in-bake checkpoint. */
   readonly done: number
   readonly failed: number
-  /** Times after which those who have not reported are silent, ascending, in ms. */
+  /** Deadlines of the outstanding reports, ascending, in ms. */
   readonly silentFrom: readonly number[]
   readonly operators: ReadonlyMap<string, { n: number; failed: number }>
 }
 
-/** What the fold leaves out of a set: nodes in conflict, and failures above an operator's cap. */
+/** Left out of a tally: nodes that equivocated, and failures above an operator's cap. */
 export interface Leave {
   readonly nodes: ReadonlySet<string>
   readonly failures: ReadonlySet<Reporter>
-  /** The last stage that has opened, as the evidence tells it. */
+  /** The last stage that has opened, according to the evidence. */
   readonly opened: number
 }
 
-/** Deadlines of reports: ages, and what is granted on top, in ms. */
+/** A report is due at its checkpoint's age plus the grace period. */
 export interface Dues {
   readonly checkpointsMs: readonly number[]
   readonly graceMs: number
@@ -54,7 +54,7 @@ const checkpoints = 5
 export class StageSet {
   readonly options: StageSetOptions
   readonly reporters = new Map<string, Reporter>()
-  /** Rises with every change, so that counts are made once per change. */
+  /** Incremented on every change, to invalidate caches. */
   version = 0
   readonly #order: Reporter[] = []
   #conflicts: { readonly version: number; readonly hexes: readonly string[] } | null = null
@@ -70,21 +70,21 @@ export class StageSet {
   }
 
   /** Whether a rank would be among the k smallest. */
-  isAmong(k: number, it: { readonly rank: U64; readonly hex: string }): boolean {
+  isAmong(k: number, candidate: { readonly rank: U64; readonly hex: string }): boolean {
     const worst = this.#order[k - 1]
-    return worst === undefined || before(it, worst) || worst.hex === it.hex
+    return worst === undefined || ranksBefore(candidate, worst) || worst.hex === candidate.hex
   }
 
-  /** Takes a reporter in; false if k better ranks are held. */
-  insert(fresh: Reporter): boolean {
-    this.reporters.set(fresh.hex, fresh)
-    this.#order.splice(this.#placeFor(fresh), 0, fresh)
+  /** Adds a reporter. Returns false if the set is full of lower ranks. */
+  insert(reporter: Reporter): boolean {
+    this.reporters.set(reporter.hex, reporter)
+    this.#order.splice(this.#insertionIndex(reporter), 0, reporter)
     const dropped = this.#order.length > this.options.more ? this.#order.pop() : undefined
     if (dropped !== undefined) this.reporters.delete(dropped.hex)
-    return dropped !== fresh
+    return dropped !== reporter
   }
 
-  /** Keys of those who contradict themselves. */
+  /** Hex keys of the reporters that equivocated. */
   conflicts(): readonly string[] {
     if (this.#conflicts?.version !== this.version) {
       const hexes = this.#order.filter(({ conflict }) => conflict).map(({ hex }) => hex)
@@ -93,33 +93,33 @@ export class StageSet {
     return this.#conflicts.hexes
   }
 
-  /** Takes reporters out whose slot no longer counts. */
+  /** Removes reporters whose slot is no longer valid. */
   keep(isSeated: (reporter: Reporter) => boolean): void {
-    const gone = this.#order.filter((reporter) => !isSeated(reporter))
-    for (const reporter of gone) {
+    const removed = this.#order.filter((reporter) => !isSeated(reporter))
+    for (const reporter of removed) {
       this.reporters.delete(reporter.hex)
       this.#order.splice(this.#order.indexOf(reporter), 1)
       this.version++
     }
   }
 
-  /** What the set takes in memory, and how much of it is statements that later ones replaced. */
+  /** Estimated memory use; `earlier` is the part taken by replaced reports. */
   size(): { readonly bytes: number; readonly earlier: number } {
     let [bytes, earlier] = [0, 0]
     for (const { said, live, conflict } of this.#order) {
       bytes += SIZE.reporter
-      for (const one of said) {
-        const size = SIZE.statement + one.chars.length
+      for (const report of said) {
+        const size = SIZE.statement + report.chars.length
         bytes += size
-        if (!conflict && one !== live) earlier += size
+        if (!conflict && report !== live) earlier += size
       }
     }
     return { bytes, earlier }
   }
 
   /**
-   * Forgets what later statements replaced. A contradiction with one of them is noticed no more
-   * here, but is heard of as soon as anybody else has its proof.
+   * Drops replaced reports. This node can then no longer detect a contradiction with them itself,
+   * but still accepts a peer's proof of one.
    */
   forgetEarlier(): void {
     for (const reporter of this.#order) if (!reporter.conflict) reporter.said = [reporter.live]
@@ -131,14 +131,14 @@ export class StageSet {
   }
 
   /**
-   * The reports that count: the k smallest ranks, or all that are kept once one of those is here
-   * who speak only when called up. The ranks are drawn, so when to look at more is free to choose.
+   * The reporters that count: the k lowest ranks, or all stored ones once an extra reporter has
+   * appeared. Ranks are random, so the sample can be enlarged at any time without bias.
    */
   counted(): readonly Reporter[] {
     const { k, line } = this.options
     const last = this.#order[this.#order.length - 1]
-    const isCalledUp = last !== undefined && last.rank >= line
-    return isCalledUp || this.#order.length <= k ? this.#order : this.#order.slice(0, k)
+    const isEnlarged = last !== undefined && last.rank >= line
+    return isEnlarged || this.#order.length <= k ? this.#order : this.#order.slice(0, k)
   }
 
   view(): SetView {
@@ -151,7 +151,7 @@ export class StageSet {
     return view
   }
 
-  tally(leave: Leave, dues: Dues): Tally {
+  tally(exclusions: Leave, deadlines: Dues): Tally {
     const failedAt = [0, 0, 0, 0, 0]
     const atRisk = [0, 0, 0, 0, 0]
     const silentFrom: number[] = []
@@ -160,44 +160,44 @@ export class StageSet {
     let done = 0
     let failed = 0
     for (const reporter of this.counted()) {
-      if (leave.nodes.has(reporter.hex)) continue
+      if (exclusions.nodes.has(reporter.hex)) continue
       enrolled++
       const { live } = reporter
-      const fails = live.result === 'fail' && !leave.failures.has(reporter)
+      const fails = live.result === 'fail' && !exclusions.failures.has(reporter)
       const operator = operators.get(reporter.operator) ?? { n: 0, failed: 0 }
       operator.n++
       operators.set(reporter.operator, operator)
       for (let c = 0; c < checkpoints; c++) {
-        if (isAtRisk(reporter, c, leave.opened)) atRisk[c] = (atRisk[c] ?? 0) + 1
+        if (isAtRisk(reporter, c, exclusions.opened)) atRisk[c] = (atRisk[c] ?? 0) + 1
       }
       if (live.result === 'fail') done++
       else if (live.seq >= this.options.inBake) done++
-      else silentFrom.push(dueOf(reporter, dues))
+      else silentFrom.push(nextDeadline(reporter, deadlines))
       if (!fails) continue
       failed++
       operator.failed++
-      const at = Math.min(live.seq, checkpoints) - 1
-      failedAt[at] = (failedAt[at] ?? 0) + 1
+      const index = Math.min(live.seq, checkpoints) - 1
+      failedAt[index] = (failedAt[index] ?? 0) + 1
     }
     silentFrom.sort((a, b) => a - b)
     return { enrolled, failedAt, atRisk, done, failed, silentFrom, operators }
   }
 
-  #placeFor(fresh: Reporter): number {
+  #insertionIndex(reporter: Reporter): number {
     let low = 0
     let high = this.#order.length
     while (low < high) {
       const middle = (low + high) >> 1
-      const there = this.#order[middle]
-      if (there !== undefined && before(there, fresh)) low = middle + 1
+      const other = this.#order[middle]
+      if (other !== undefined && ranksBefore(other, reporter)) low = middle + 1
       else high = middle
     }
     return low
   }
 }
 
-/** Smaller rank first; of equal ranks the smaller key. */
-function before(
+/** Orders by rank, then by key. */
+function ranksBefore(
   a: { readonly rank: bigint; readonly hex: string },
   b: { readonly rank: bigint; readonly hex: string }
 ): boolean {
@@ -205,19 +205,19 @@ function before(
 }
 
 /**
- * Passed checkpoint `c`, failed at it, or may still say so. A control whose own stage has opened
- * may have switched, and then says no more; what it said until then counts.
+ * Whether a node passed checkpoint `c`, failed at it, or may still report on it. A control whose
+ * own stage has opened may have upgraded, so it counts only for what it has reported.
  */
 function isAtRisk({ live, ownStage, arm }: Reporter, c: number, opened: number): boolean {
   if (live.seq > c) return true
   return live.result !== 'fail' && (arm === 'treated' || ownStage > opened)
 }
 
-function dueOf({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: Dues): number {
+function nextDeadline({ heardMs, live }: Reporter, { checkpointsMs, graceMs }: Dues): number {
   return heardMs + (checkpointsMs[live.seq] ?? Infinity) + graceMs
 }
 
-/** A rank as eight bytes, so that bytes compare as ranks do. */
+/** Encodes a rank as eight big-endian bytes, which preserves order. */
 export function rankBytes(rank: bigint): Bytes {
   const bytes = alloc(8)
   new DataView(bytes.buffer, bytes.byteOffset, 8).setBigUint64(0, rank, false)

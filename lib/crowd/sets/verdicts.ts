@@ -1,3 +1,4 @@
+/** Verdicts are signed by a drawn sample of nodes, so that others can catch up on a rollout. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Evidence } from '../../records/evidence/evidence.ts'
 import type { SetRef, SetView } from '../ports.ts'
@@ -5,13 +6,13 @@ import { ones, rankBytes } from './stage-set.ts'
 
 export type Word = 'widen-to' | 'halted' | 'completed'
 
-const words: readonly Word[] = ['widen-to', 'halted', 'completed']
+const verdictKinds: readonly Word[] = ['widen-to', 'halted', 'completed']
 
-/** Voters kept per word, and the fewest whose majority a node that was away follows (S105). */
+/** Voters stored per kind, and the minimum whose majority a returning node follows (S105). */
 const verdictsMax = 64
 const votersMin = 16
 
-/** What more than half of the drawn voters say, and of how many. */
+/** The majority verdict, and the number of voters counted. */
 export type Reading =
   | { readonly tag: 'none'; readonly voters: number }
   | { readonly tag: 'stage'; readonly stage: number; readonly voters: number }
@@ -29,25 +30,25 @@ interface Voter {
   readonly hex: string
   readonly key: Bytes
   readonly rank: bigint
-  /** By word; two of one word and stage are a contradiction, both are kept as its proof. */
+  /** By kind. Two ballots of the same kind and stage are both kept as proof of equivocation. */
   readonly ballots: Record<Word, readonly Ballot[]>
 }
 
-/** Verdicts on one rollout: the 64 smallest ranks of each word. */
+/** The verdicts on one rollout: the 64 lowest ranks of each kind. */
 export class VerdictSet {
   readonly #voters = new Map<string, Voter>()
   readonly #order: Record<Word, Voter[]> = { 'widen-to': [], halted: [], completed: [] }
   version = 0
   #views: { readonly version: number; readonly views: readonly SetView[] } | null = null
 
-  hasRoom(word: Word, rank: bigint, hex: string): boolean {
-    const worst = this.#order[word][verdictsMax - 1]
+  hasRoom(kind: Word, rank: bigint, hex: string): boolean {
+    const worst = this.#order[kind][verdictsMax - 1]
     return worst === undefined || rank < worst.rank || worst.hex === hex
   }
 
-  /** Whether this node's word is held already, at this stage or a later one. */
-  has(word: Word, hex: string, stage: number): boolean {
-    const ballots = this.#voters.get(hex)?.ballots[word] ?? []
+  /** Whether the node's verdict of this kind is stored, for this stage or a later one. */
+  has(kind: Word, hex: string, stage: number): boolean {
+    const ballots = this.#voters.get(hex)?.ballots[kind] ?? []
     return ballots.some((ballot) => ballot.stage >= stage)
   }
 
@@ -55,14 +56,14 @@ export class VerdictSet {
     const voter = this.#voters.get(hex)
     return (
       voter !== undefined &&
-      words.some((word) => voter.ballots[word].some((b) => b.idHex === idHex))
+      verdictKinds.some((kind) => voter.ballots[kind].some((b) => b.idHex === idHex))
     )
   }
 
-  /** Takes a verified verdict in; false if others need not hear it. */
+  /** Adds a verified verdict. Returns whether it should be relayed. */
   add(evidence: Evidence, id: Bytes, rank: bigint): boolean {
     if (evidence.body.tag !== 'verdict') return false
-    const { word } = evidence.body.verdict
+    const { word: kind } = evidence.body.verdict
     const hex = toHex(evidence.signer)
     const voter: Voter = this.#voters.get(hex) ?? {
       hex,
@@ -70,48 +71,48 @@ export class VerdictSet {
       rank,
       ballots: emptyBallots()
     }
-    const fresh = { id, idHex: toHex(id), wire: evidence.wire, stage: evidence.stage }
-    const kept = strongest([...voter.ballots[word], fresh])
-    if (!kept.includes(fresh)) return false
-    voter.ballots[word] = kept
+    const added = { id, idHex: toHex(id), wire: evidence.wire, stage: evidence.stage }
+    const retained = strongest([...voter.ballots[kind], added])
+    if (!retained.includes(added)) return false
+    voter.ballots[kind] = retained
     this.#voters.set(hex, voter)
-    const order = this.#order[word]
+    const order = this.#order[kind]
     if (!order.includes(voter)) {
       order.push(voter)
       order.sort((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
       const dropped = order.length > verdictsMax ? order.pop() : undefined
-      if (dropped !== undefined) dropped.ballots[word] = []
+      if (dropped !== undefined) dropped.ballots[kind] = []
     }
     this.version++
-    return voter.ballots[word].includes(fresh)
+    return voter.ballots[kind].includes(added)
   }
 
   /**
-   * One voter per slot with its strongest word, the 64 smallest ranks; more than half of at least
-   * 16, of a smaller fleet more than half of it, so that absent slots count against.
+   * Finds the majority among the 64 lowest-ranked voters, using each one's strongest verdict. At
+   * least 16 voters are required. A smaller fleet needs a majority of all its nodes instead.
    */
   read(
     nodes: number,
     isSeated: (voter: { readonly hex: string; readonly key: Bytes }) => boolean
   ): Reading {
     const voters = [...this.#voters.values()]
-      .filter((voter) => wordOf(voter) !== null && isSeated(voter))
+      .filter((voter) => effectiveKind(voter) !== null && isSeated(voter))
       .toSorted((a, b) => (a.rank < b.rank ? -1 : a.rank > b.rank ? 1 : a.hex < b.hex ? -1 : 1))
       .slice(0, verdictsMax)
-    const all = nodes < votersMin ? nodes : voters.length
+    const electorate = nodes < votersMin ? nodes : voters.length
     const enough = nodes < votersMin || voters.length >= votersMin
     const n = voters.length
     if (!enough) return { tag: 'none', voters: n }
-    const halted = voters.filter((voter) => wordOf(voter) === 'halted')
-    if (halted.length * 2 > all) {
+    const halted = voters.filter((voter) => effectiveKind(voter) === 'halted')
+    if (halted.length * 2 > electorate) {
       const stages = halted.map((voter) => stageOf(voter, 'halted')).toSorted((a, b) => a - b)
       const stage = stages[Math.floor((stages.length - 1) / 2)] ?? 1
       return { tag: 'halted', stage, voters: n }
     }
-    const completed = voters.filter((voter) => wordOf(voter) === 'completed').length
-    if (completed * 2 > all) return { tag: 'completed', voters: n }
-    const stages = voters.map(reachOf).toSorted((a, b) => b - a)
-    const stage = stages[Math.floor(all / 2)]
+    const completed = voters.filter((voter) => effectiveKind(voter) === 'completed').length
+    if (completed * 2 > electorate) return { tag: 'completed', voters: n }
+    const stages = voters.map(reachedStage).toSorted((a, b) => b - a)
+    const stage = stages[Math.floor(electorate / 2)]
     return stage === undefined || stage < 1
       ? { tag: 'none', voters: n }
       : { tag: 'stage', stage, voters: n }
@@ -119,9 +120,9 @@ export class VerdictSet {
 
   views(base: Pick<SetRef, 'type' | 'subject' | 'a'>): readonly SetView[] {
     if (this.#views?.version === this.version) return this.#views.views
-    const views = words.flatMap((word, b): readonly SetView[] => {
-      const order = this.#order[word]
-      const members = order.flatMap((voter) => voter.ballots[word])
+    const views = verdictKinds.flatMap((kind, b): readonly SetView[] => {
+      const order = this.#order[kind]
+      const members = order.flatMap((voter) => voter.ballots[kind])
       if (members.length === 0) return []
       const worst = order[verdictsMax - 1]
       const kthRank = worst === undefined ? ones() : rankBytes(worst.rank)
@@ -132,14 +133,14 @@ export class VerdictSet {
   }
 }
 
-/** Number of a word in a set's name. */
-export function wordNumber(word: Word): number {
-  return words.indexOf(word)
+/** The number of a verdict kind in a set reference. */
+export function wordNumber(kind: Word): number {
+  return verdictKinds.indexOf(kind)
 }
 
-/** Null: no valid word, or halted and completed at once, or two of one number: absent. */
-function wordOf({ ballots }: Voter): Word | null {
-  if (words.some((word) => ballots[word].length > 1)) return null
+/** A voter's strongest verdict. Null if it has none, equivocated, or both halted and completed. */
+function effectiveKind({ ballots }: Voter): Word | null {
+  if (verdictKinds.some((kind) => ballots[kind].length > 1)) return null
   const halted = ballots.halted.length > 0
   const completed = ballots.completed.length > 0
   if (halted && completed) return null
@@ -148,22 +149,22 @@ function wordOf({ ballots }: Voter): Word | null {
   return ballots['widen-to'].length > 0 ? 'widen-to' : null
 }
 
-function stageOf({ ballots }: Voter, word: Word): number {
-  return ballots[word][0]?.stage ?? 0
+function stageOf({ ballots }: Voter, kind: Word): number {
+  return ballots[kind][0]?.stage ?? 0
 }
 
-/** Stage a voter names or exceeds: completed is beyond the last, halted where it halted. */
-function reachOf(voter: Voter): number {
-  const word = wordOf(voter)
-  if (word === 'completed') return stageOf(voter, 'completed')
-  return word === null ? 0 : stageOf(voter, word)
+/** The stage that the rollout has reached according to a voter. */
+function reachedStage(voter: Voter): number {
+  const kind = effectiveKind(voter)
+  if (kind === 'completed') return stageOf(voter, 'completed')
+  return kind === null ? 0 : stageOf(voter, kind)
 }
 
-/** The newest stage wins; two statements of one stage stay both, as the proof. */
+/** Keeps the ballot with the highest stage, or two of them as proof of equivocation. */
 function strongest(ballots: readonly Ballot[]): readonly Ballot[] {
-  const most = ballots.reduce((stage, ballot) => Math.max(stage, ballot.stage), 0)
+  const highest = ballots.reduce((stage, ballot) => Math.max(stage, ballot.stage), 0)
   const unique = new Map(
-    ballots.filter(({ stage }) => stage === most).map((ballot) => [ballot.idHex, ballot])
+    ballots.filter(({ stage }) => stage === highest).map((ballot) => [ballot.idHex, ballot])
   )
   return [...unique.values()].toSorted((a, b) => (a.idHex < b.idHex ? -1 : 1)).slice(0, 2)
 }

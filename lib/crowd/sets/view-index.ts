@@ -1,10 +1,10 @@
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { SetView } from '../ports.ts'
 
-/** Wires of a view by id, made once per view: gossip asks for ids, not for sets. */
+/** Indexes a view's encoded records by hex id, for gossip requests. Cached per view. */
 export function indexOf(view: SetView): ReadonlyMap<string, Bytes> {
-  const held = indexes.get(view)
-  if (held !== undefined) return held
+  const cached = indexes.get(view)
+  if (cached !== undefined) return cached
   const index = new Map(view.members.map(({ id, wire }) => [toHex(id), wire]))
   indexes.set(view, index)
   return index

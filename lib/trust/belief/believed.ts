@@ -1,3 +1,4 @@
+/** The trust state: all signed statements a node holds, and which of them are in force. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Checkpoint } from './chain.ts'
 import type {
@@ -8,51 +9,51 @@ import type {
   KnownRevoke,
   KnownTrust
 } from './known.ts'
-import type { Standing } from './standing.ts'
+import type { Item, Standing } from './standing.ts'
 
-/** One statement that this node holds, and what it is to it now. */
+/** A statement this node holds, with its current status. */
 export interface Held {
   readonly any: AnyKnown
   /**
-   * It had its quorum here once. A resume keeps what it lifted, a proof stays a proof: what has
-   * happened is never judged again. Permission is counted anew all the same.
+   * True once it has reached its quorum on this node. Past effects are permanent: a resume's lifts
+   * stay lifted and a proof stays a proof. Permission to install is still recounted.
    */
   readonly settled: boolean
   readonly standing: Standing
 }
 
-/** What everything else follows from; small enough to lie in files. */
+/** The persisted inputs from which a trust state is derived. */
 export interface Base {
   readonly network: Bytes
-  /** From the join string; below it this node never goes (S93). */
+  /** The minimum trust, from the join string (S93). */
   readonly checkpoint: Checkpoint | null
-  /** The newest trust this node stood on, also before a restart; it never falls. */
+  /** The newest trust this node has adopted, across restarts. Never decreases. */
   readonly adopted: Checkpoint | null
-  /** By the hex of their ids. */
-  readonly items: ReadonlyMap<string, Omit<Held, 'standing'>>
+  /** Keyed by hex id. */
+  readonly items: ReadonlyMap<string, Item>
 }
 
 /**
- * What a node believes: a value, made anew at each change, in which nothing depends on the order of
- * arrival but the side of a trust fork that was adopted first (S17).
+ * An immutable snapshot. It is independent of arrival order, except for which side of a trust fork
+ * was adopted first (S17).
  */
 export interface Believed {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
   readonly adopted: Checkpoint | null
-  /** The current trust; null before it is here. */
+  /** The current trust, or null if it has not arrived. */
   readonly trust: KnownTrust | null
-  /** The own branch of the chain, ascending; what a statement may name. */
+  /** This node's branch of the chain, ascending: the trusts a statement may reference. */
   readonly trusts: readonly KnownTrust[]
-  /** Not empty: two valid trusts stand against each other and nothing may be installed (S17). */
+  /** Valid trusts that conflict. While there are any, nothing may be installed (S17). */
   readonly fork: readonly KnownTrust[]
-  /** Admitted now: newest first by channel. Two may have one number, see `equalNumbers` (S42). */
+  /** Admitted releases by channel, newest first. Two may share a number (S42). */
   readonly releases: readonly KnownRelease[]
   readonly controls: readonly KnownControl[]
   readonly eras: readonly KnownEra[]
   readonly revokes: readonly KnownRevoke[]
-  /** Ids that a resume has lifted, in hex; a lifted id stays lifted (S65). */
+  /** Hex ids lifted by a resume. Lifting is permanent (S65). */
   readonly lifted: ReadonlySet<string>
-  /** Everything held, also what is pending or kept as a proof, by the hex of its id. */
+  /** All statements by hex id, including those pending or kept as proof. */
   readonly held: ReadonlyMap<string, Held>
 }

@@ -1,3 +1,4 @@
+/** Checks the one-time values that a release's drawers contribute to its rollout seed. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { decodeEntry } from '../../records/authority/entries.ts'
@@ -7,18 +8,16 @@ import { checkProof, drawValues, seedOf, type DrawClaim } from '../draw.ts'
 import type { KnownRelease } from './known.ts'
 import { membersOf } from './quorum.ts'
 
-/** How far a release is with the values of the drawers it names. */
+/** Whether a release has a value from each of its drawers. */
 export type Draws =
   | { readonly tag: 'complete' }
   | { readonly tag: 'incomplete'; readonly have: number; readonly need: number }
-  /**
-   * No value could ever complete it: a drawer the trust does not list, a number out of her range.
-   */
+  /** It can never complete: a drawer is not in the trust, or the number is out of range. */
   | { readonly tag: 'invalid'; readonly reason: string }
 
-/** What the proof of `drawer` must meet, under the trust that the release names; else null. */
-export function claimOf(body: Release, drawer: Bytes, named: Trust): DrawClaim | null {
-  const member = membersOf(named, 'draw').find(({ key }) => equal(key, drawer))
+/** The commitment that the drawer's proof must match in the referenced trust, or null. */
+export function claimOf(body: Release, drawer: Bytes, trust: Trust): DrawClaim | null {
+  const member = membersOf(trust, 'draw').find(({ key }) => equal(key, drawer))
   const isNamed = body.drawers.some((key) => equal(key, drawer))
   if (!isNamed || body.drawNumber === null || !member?.draw) return null
   const { root, first } = member.draw
@@ -28,19 +27,19 @@ export function claimOf(body: Release, drawer: Bytes, named: Trust): DrawClaim |
 }
 
 /**
- * The draw is judged once, under the trust the release names; later trusts never change a seed. A
- * value counts only beside that key's valid signature over the same release (S100).
+ * Checks the draw under the trust the release references, so that later trusts never change the
+ * seed. A value counts only with the same key's valid signature on the release (S100).
  */
-export function drawsOf(known: KnownRelease, named: Trust): Draws {
-  const { drawers, drawNumber } = known.body
+export function drawsOf(release: KnownRelease, trust: Trust): Draws {
+  const { drawers, drawNumber } = release.body
   let have = 0
   for (const drawer of drawers) {
-    const claim = claimOf(known.body, drawer, named)
+    const claim = claimOf(release.body, drawer, trust)
     if (claim === null) {
-      const reason = `a named drawer has no value ${drawNumber ?? ''} in trust ${named.version}`
+      const reason = `a named drawer has no value ${drawNumber ?? ''} in trust ${trust.version}`
       return { tag: 'invalid', reason }
     }
-    const proof = proofOf(known, drawer)
+    const proof = proofOf(release, drawer)
     if (proof !== null && checkProof(proof, claim) !== null) have++
   }
   if (have < drawers.length) return { tag: 'incomplete', have, need: drawers.length }
@@ -48,19 +47,19 @@ export function drawsOf(known: KnownRelease, named: Trust): Draws {
 }
 
 /**
- * The seed of a release's order. Its proofs were checked when they came in. Throws
- * `DRAW_INCOMPLETE` for a release that lacks a named value; an admitted one never does.
+ * The seed of a release's rollout order. Proofs were verified at intake. Throws `DRAW_INCOMPLETE`
+ * if a value is missing, which cannot happen for an admitted release.
  */
-export function releaseSeed(known: KnownRelease): Bytes {
-  const values = known.body.drawers.map((drawer) => {
-    const proof = proofOf(known, drawer)
+export function releaseSeed(release: KnownRelease): Bytes {
+  const values = release.body.drawers.map((drawer) => {
+    const proof = proofOf(release, drawer)
     if (proof === null) throw new OtaError('DRAW_INCOMPLETE', 'a named draw value is missing')
     return proof.subarray(0, 32)
   })
-  return seedOf(known.id, values)
+  return seedOf(release.id, values)
 }
 
-/** Proofs of named drawers lie in the entries, checked on the way in. */
+/** Finds a drawer's proof among the signature entries, which were verified at intake. */
 export function proofOf({ statement }: KnownRelease, drawer: Bytes): Bytes | null {
   for (const entry of statement.entries) {
     const signature = decodeEntry(entry)

@@ -7,13 +7,13 @@ import type { Revoke } from '../../records/authority/revoke.ts'
 import type { Statement } from '../../records/authority/statement.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 
-/** A statement that was read, and who signed it. */
+/** A decoded statement with its verified signers. */
 export interface Known<T> {
   readonly id: Bytes
   readonly body: T
-  /** Its entries are those of `signers`, each valid, as a writer lays them down. */
+  /** Holds only the valid entries of `signers`, in canonical order. */
   readonly statement: Statement
-  /** Distinct keys with a part in it whose signature verifies. */
+  /** Distinct eligible keys whose signatures were verified. */
   readonly signers: readonly Bytes[]
 }
 
@@ -22,7 +22,7 @@ export type KnownRelease = Known<Release>
 export type KnownControl = Known<Control>
 export type KnownEra = Known<Era>
 export type KnownRevoke = Known<Revoke>
-/** What this version cannot read, by its type and why: kept and spread, never acted on (S10). */
+/** A statement this version cannot decode. It is stored and relayed but never acted on (S10). */
 export type KnownOther = Known<{ readonly type: number; readonly code: Code }>
 
 export type AnyKnown =

@@ -16,10 +16,9 @@ import { baseOf, byChannel, judged, settle } from './settle.ts'
 import type { Item, Scene } from './standing.ts'
 
 /**
- * A belief that is being changed: takes statements in and lets go of them one at a time, and draws
- * only the consequences that each has. What comes of it is what `settle` makes of all of them. A
- * trust touches everything and is settled anew; of the rest only a widen depends on another
- * statement (its release), and a release on those that name its draw number.
+ * A mutable trust state, updated incrementally with the same result as `deriveTrustState`. A change
+ * of trusts recomputes everything. Otherwise there are only two dependencies: a widen depends on
+ * its release, and a release on others with the same draw number.
  */
 export class Ledger implements Believed {
   readonly network: Bytes
@@ -37,19 +36,19 @@ export class Ledger implements Believed {
   readonly #waiting = new Set<string>()
   readonly #widens = new Set<string>()
   #bytes = 0
-  #start: Believed | null
+  #snapshot: Believed | null
 
   constructor(start: Believed) {
     this.network = start.network
     this.checkpoint = start.checkpoint
-    this.#start = start
+    this.#snapshot = start
     this.#copy(start)
   }
 
-  /** The ledger of a belief: the one it came of, if that has not moved on since; else a new one. */
+  /** Reuses the ledger that produced `start` if it is still unclaimed, or creates one. */
   static of(start: Believed): Ledger {
-    const last = ledgers.get(start)
-    ledgers.delete(start)
+    const last = reusableLedgers.get(start)
+    reusableLedgers.delete(start)
     return last ?? new Ledger(start)
   }
 
@@ -93,26 +92,26 @@ export class Ledger implements Believed {
     return this.#lifted
   }
 
-  /** Those short of their quorum, which had it never. */
+  /** Hex ids of the statements that have never reached their quorum. */
   get waiting(): ReadonlySet<string> {
     return this.#waiting
   }
 
-  /** The statements that had their quorum here, with their signatures. */
+  /** Number of statements that have reached their quorum. */
   get settledCount(): number {
     return this.#held.size - this.#waiting.size
   }
 
-  /** Their bytes as they lie on disk, but for some lengths. */
+  /** Approximate size of the settled statements on disk, excluding length prefixes. */
   get settledBytes(): number {
     return this.#bytes
   }
 
-  /** What is believed now, as a value; the one it began with as long as nothing changed. */
+  /** An immutable snapshot. Returns the same object until something changes. */
   believed(): Believed {
-    if (this.#start !== null) return this.#start
+    if (this.#snapshot !== null) return this.#snapshot
     const { network, checkpoint, adopted, trust, trusts, fork, lifted } = this
-    this.#start = {
+    this.#snapshot = {
       network,
       checkpoint,
       adopted,
@@ -126,121 +125,121 @@ export class Ledger implements Believed {
       revokes: [...this.#revokes],
       held: new Map(this.#held)
     }
-    return this.#start
+    return this.#snapshot
   }
 
-  /** Ends the work: what is believed now, and who goes on from there goes on with this ledger. */
+  /** Returns a snapshot and releases this ledger for reuse by `Ledger.of`. */
   close(): Believed {
-    const believed = this.believed()
-    ledgers.set(believed, this)
-    return believed
+    const trustState = this.believed()
+    reusableLedgers.set(trustState, this)
+    return trustState
   }
 
-  /** Holds this form of a statement, under the hex of its id, and says where it stands. */
-  put(hex: string, any: AnyKnown): Held {
+  /** Adds or replaces a statement under its hex id and returns it with its status. */
+  put(hex: string, parsed: AnyKnown): Held {
     const before = this.#held.get(hex)
-    const item = { any, settled: before?.settled ?? false }
-    if (any.tag === 'trust') {
+    const item: Item = { any: parsed, settled: before?.settled ?? false }
+    if (parsed.tag === 'trust') {
       const items = new Map<string, Item>(this.#held)
       this.#reset(settle({ ...baseOf(this), items: items.set(hex, item) }))
-      return this.#held.get(hex) ?? judged(item, this.#scene())
+      return this.#held.get(hex) ?? judged(item, this.#context())
     }
-    this.#set(hex, judged(item, this.#scene()))
-    if (any.tag === 'release') this.#judgeAround(any.known, before === undefined)
-    return this.#held.get(hex) ?? judged(item, this.#scene())
+    this.#set(hex, judged(item, this.#context()))
+    if (parsed.tag === 'release') this.#updateDependents(parsed.known, before === undefined)
+    return this.#held.get(hex) ?? judged(item, this.#context())
   }
 
-  /** Lets go of these, by the hex of their ids. */
-  drop(hexes: Iterable<string>): void {
+  /** Removes statements by hex id. */
+  drop(hexIds: Iterable<string>): void {
     const trusts: string[] = []
-    for (const hex of hexes) {
-      const held = this.#held.get(hex)
-      if (held === undefined) continue
-      if (held.any.tag === 'trust') trusts.push(hex)
+    for (const hex of hexIds) {
+      const entry = this.#held.get(hex)
+      if (entry === undefined) continue
+      if (entry.any.tag === 'trust') trusts.push(hex)
       this.#unset(hex)
-      if (held.any.tag === 'release') this.#judgeAround(held.any.known, true)
+      if (entry.any.tag === 'release') this.#updateDependents(entry.any.known, true)
     }
     if (trusts.length > 0) this.#reset(settle({ ...baseOf(this), items: this.#held }))
   }
 
-  /** Where a statement would stand that is not held. */
-  look(any: AnyKnown): Held {
-    const item = { any, settled: false }
-    return { ...item, standing: judge(item, this.#scene()) }
+  /** Evaluates a statement without storing it. */
+  look(parsed: AnyKnown): Held {
+    const item: Item = { any: parsed, settled: false }
+    return { ...item, standing: judge(item, this.#context()) }
   }
 
-  #scene(): Scene {
+  #context(): Scene {
     const chain = { current: this.#trust, path: this.#trusts, fork: this.#fork }
     return { network: this.network, checkpoint: this.checkpoint, chain, items: this.#held }
   }
 
-  /** What a release's coming, going or new signatures mean for others. */
-  #judgeAround({ id, body }: KnownRelease, isTurn: boolean): void {
-    if (body.drawNumber !== null) this.#judgeDraws(body.drawNumber)
-    if (!isTurn) return
+  /** Re-evaluates dependent statements after a release is added, removed or signed again. */
+  #updateDependents({ id, body }: KnownRelease, addedOrRemoved: boolean): void {
+    if (body.drawNumber !== null) this.#updateDrawGroup(body.drawNumber)
+    if (!addedOrRemoved) return
     const widens = [...this.#widens].flatMap((hex) => {
-      const held = this.#held.get(hex)
-      const isOf = held?.any.tag === 'control' && equal(held.any.known.body.release, id)
-      return isOf ? [[hex, held] as const] : []
+      const entry = this.#held.get(hex)
+      const targetsRelease = entry?.any.tag === 'control' && equal(entry.any.known.body.release, id)
+      return targetsRelease ? [[hex, entry] as const] : []
     })
-    for (const [hex, held] of widens) this.#set(hex, judged(held, this.#scene()))
+    for (const [hex, entry] of widens) this.#set(hex, judged(entry, this.#context()))
   }
 
-  #judgeDraws(drawNumber: number): void {
-    const scene = this.#scene()
+  #updateDrawGroup(drawNumber: number): void {
+    const context = this.#context()
     const group: [string, Held][] = []
-    for (const [hex, held] of this.#held) {
-      if (held.any.tag !== 'release' || held.any.known.body.drawNumber !== drawNumber) continue
-      group.push([hex, judged(held, scene)])
+    for (const [hex, entry] of this.#held) {
+      if (entry.any.tag !== 'release' || entry.any.known.body.drawNumber !== drawNumber) continue
+      group.push([hex, judged(entry, context)])
     }
-    for (const [hex, held] of withoutReuse(group, scene)) this.#set(hex, held)
+    for (const [hex, entry] of withoutReuse(group, context)) this.#set(hex, entry)
   }
 
-  #set(hex: string, held: Held): void {
+  #set(hex: string, entry: Held): void {
     this.#unset(hex)
-    this.#start = null
-    this.#held.set(hex, held)
-    this.#count(hex, held)
-    if (held.standing.tag === 'admitted') this.#enter(held.any)
+    this.#snapshot = null
+    this.#held.set(hex, entry)
+    this.#track(hex, entry)
+    if (entry.standing.tag === 'admitted') this.#addAdmitted(entry.any)
   }
 
   #unset(hex: string): void {
-    const held = this.#held.get(hex)
-    if (held === undefined) return
-    this.#start = null
+    const entry = this.#held.get(hex)
+    if (entry === undefined) return
+    this.#snapshot = null
     this.#held.delete(hex)
     this.#widens.delete(hex)
-    if (!this.#waiting.delete(hex)) this.#bytes -= sizeOf(held.any)
-    if (held.standing.tag === 'admitted') this.#leave(held.any)
+    if (!this.#waiting.delete(hex)) this.#bytes -= sizeOf(entry.any)
+    if (entry.standing.tag === 'admitted') this.#removeAdmitted(entry.any)
   }
 
-  #enter(any: AnyKnown): void {
-    if (any.tag === 'release') insert(this.#releases, any.known, byChannel)
-    if (any.tag === 'era') insert(this.#eras, any.known, byId)
-    if (any.tag === 'revoke') insert(this.#revokes, any.known, byId)
-    if (any.tag !== 'control') return
-    insert(this.#controls, any.known, byId)
-    const { action, lifts } = any.known.body
+  #addAdmitted(parsed: AnyKnown): void {
+    if (parsed.tag === 'release') insert(this.#releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') insert(this.#eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') insert(this.#revokes, parsed.known, byId)
+    if (parsed.tag !== 'control') return
+    insert(this.#controls, parsed.known, byId)
+    const { action, lifts } = parsed.known.body
     if (action === 'resume') this.#lifted = new Set([...this.#lifted, ...lifts.map(toHex)])
   }
 
-  #leave(any: AnyKnown): void {
-    if (any.tag === 'release') remove(this.#releases, any.known, byChannel)
-    if (any.tag === 'era') remove(this.#eras, any.known, byId)
-    if (any.tag === 'revoke') remove(this.#revokes, any.known, byId)
-    if (any.tag !== 'control') return
-    remove(this.#controls, any.known, byId)
-    if (any.known.body.action === 'resume') this.#lifted = liftedBy(this.#controls)
+  #removeAdmitted(parsed: AnyKnown): void {
+    if (parsed.tag === 'release') remove(this.#releases, parsed.known, byChannel)
+    if (parsed.tag === 'era') remove(this.#eras, parsed.known, byId)
+    if (parsed.tag === 'revoke') remove(this.#revokes, parsed.known, byId)
+    if (parsed.tag !== 'control') return
+    remove(this.#controls, parsed.known, byId)
+    if (parsed.known.body.action === 'resume') this.#lifted = liftedBy(this.#controls)
   }
 
-  /** A chain that is as it was stays the same value: who waits for another one asks no more. */
-  #reset(all: Believed): void {
+  /** Preserves the identity of an unchanged chain, which callers compare to detect changes. */
+  #reset(state: Believed): void {
     const before = this.#trusts
-    this.#copy(all)
-    if (before.length === all.trusts.length && before.every((one, at) => one === all.trusts[at])) {
+    this.#copy(state)
+    if (before.length === state.trusts.length && before.every((trust, i) => trust === state.trusts[i])) {
       this.#trusts = before
     }
-    this.#start = { ...all, trusts: this.#trusts }
+    this.#snapshot = { ...state, trusts: this.#trusts }
   }
 
   #copy(from: Believed): void {
@@ -257,20 +256,20 @@ export class Ledger implements Believed {
     this.#waiting.clear()
     this.#widens.clear()
     this.#bytes = 0
-    this.#held.forEach((held, hex) => this.#count(hex, held))
+    this.#held.forEach((entry, hex) => this.#track(hex, entry))
   }
 
-  #count(hex: string, held: Held): void {
-    const { any } = held
-    if (isWaiting(held)) this.#waiting.add(hex)
-    else this.#bytes += sizeOf(any)
-    if (any.tag === 'control' && any.known.body.action === 'widen') this.#widens.add(hex)
+  #track(hex: string, entry: Held): void {
+    const { any: parsed } = entry
+    if (isWaiting(entry)) this.#waiting.add(hex)
+    else this.#bytes += sizeOf(parsed)
+    if (parsed.tag === 'control' && parsed.known.body.action === 'widen') this.#widens.add(hex)
   }
 }
 
-const ledgers = new WeakMap<Believed, Ledger>()
+const reusableLedgers = new WeakMap<Believed, Ledger>()
 
-/** Ids, in hex, that the resumes among these lift. */
+/** Hex ids lifted by the resumes among `controls`. */
 function liftedBy(controls: readonly KnownControl[]): ReadonlySet<string> {
   const resumes = controls.filter(({ body }) => body.action === 'resume')
   return new Set(resumes.flatMap(({ body }) => body.lifts.map(toHex)))
@@ -287,10 +286,10 @@ function sizeOf({ known }: AnyKnown): number {
   return size
 }
 
-interface Numbered {
+interface Identified {
   readonly id: Bytes
 }
 
-function byId(a: Numbered, b: Numbered): number {
+function byId(a: Identified, b: Identified): number {
   return compare(a.id, b.id)
 }

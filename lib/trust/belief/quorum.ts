@@ -1,27 +1,28 @@
+/** Role lookups and k-of-n threshold counting. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
 import type { Trust } from '../../records/authority/trust.ts'
 import type { Known } from './known.ts'
 
-/** A count of signatures that matter here: distinct keys of a role, never signatures (S2). */
+/** Progress towards a threshold. Counts distinct keys of a role, not signatures (S2). */
 export interface Count {
   readonly have: number
   readonly need: number
   readonly signers: readonly Member[]
 }
 
-/** Members of a role; empty where the trust leaves it out. */
+/** Members of a role; empty if the trust omits the role. */
 export function membersOf(trust: Trust, name: RoleName): readonly Member[] {
-  return roleOf(trust, name)?.members ?? []
+  return findRole(trust, name)?.members ?? []
 }
 
-function roleOf({ roles }: Trust, name: RoleName): Role | null {
+function findRole({ roles }: Trust, name: RoleName): Role | null {
   const wanted = ROLE[name]
   for (const role of roles) if (role.role === wanted) return role
   return null
 }
 
-/** Every key that a trust lists, in whatever role, each once. */
+/** The distinct keys of all roles in a trust. */
 export function keysOf(trust: Trust): readonly Bytes[] {
   const keys = new Map<string, Bytes>()
   for (const { members } of trust.roles) {
@@ -36,15 +37,15 @@ export function hasKey(trust: Trust, name: RoleName, key: Bytes): boolean {
 }
 
 /**
- * k of n by distinct key: the members of `name` in `trust` among the signers, each once. A role
- * that the trust leaves out is out of reach, never met by nobody.
+ * Counts the distinct signers that hold role `name`. The threshold of a role that the trust omits
+ * can never be met.
  */
 export function countSigners(
   trust: Trust,
   name: RoleName,
   { signers }: Pick<Known<unknown>, 'signers'>
 ): Count {
-  const role = roleOf(trust, name)
+  const role = findRole(trust, name)
   const found = membersAmong(role?.members ?? [], signers)
   return { have: found.length, need: Math.max(1, role?.threshold ?? 1), signers: found }
 }
@@ -54,34 +55,34 @@ export function isMet({ have, need }: Count): boolean {
 }
 
 function membersAmong(members: readonly Member[], signers: readonly Bytes[]): readonly Member[] {
-  // A handful of keys is compared faster than it is named
+  // For a few keys, comparing bytes is faster than converting to hex.
   if (members.length * signers.length <= 64) {
     const found: Member[] = []
     for (const member of members) if (includes(signers, member.key)) found.push(member)
     return found
   }
-  const signed = hexesOf(signers)
-  const keys = namesOf(members)
+  const signed = signerHexKeys(signers)
+  const keys = memberHexKeys(members)
   return members.filter((_, index) => signed.has(keys[index] ?? ''))
 }
 
 function includes(keys: readonly Bytes[], key: Bytes): boolean {
-  for (const one of keys) if (equal(one, key)) return true
+  for (const candidate of keys) if (equal(candidate, key)) return true
   return false
 }
 
-// Both lists are values that never change, and are counted again at every change of belief.
-const hexes = new WeakMap<readonly Bytes[], ReadonlySet<string>>()
-const names = new WeakMap<readonly Member[], readonly string[]>()
+// Both lists are immutable and recounted on every state change, so cache their hex forms.
+const signerCache = new WeakMap<readonly Bytes[], ReadonlySet<string>>()
+const memberCache = new WeakMap<readonly Member[], readonly string[]>()
 
-function hexesOf(keys: readonly Bytes[]): ReadonlySet<string> {
-  const known = hexes.get(keys) ?? new Set(keys.map(toHex))
-  hexes.set(keys, known)
-  return known
+function signerHexKeys(keys: readonly Bytes[]): ReadonlySet<string> {
+  const hexKeys = signerCache.get(keys) ?? new Set(keys.map(toHex))
+  signerCache.set(keys, hexKeys)
+  return hexKeys
 }
 
-function namesOf(members: readonly Member[]): readonly string[] {
-  const known = names.get(members) ?? members.map(({ key }) => toHex(key))
-  names.set(members, known)
-  return known
+function memberHexKeys(members: readonly Member[]): readonly string[] {
+  const hexKeys = memberCache.get(members) ?? members.map(({ key }) => toHex(key))
+  memberCache.set(members, hexKeys)
+  return hexKeys
 }

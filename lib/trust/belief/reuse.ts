@@ -1,24 +1,25 @@
 import { equal, toHex } from '../../base/bytes.ts'
+import type { Held } from './believed.ts'
 import { trustOf } from './chain.ts'
 import { drawsOf } from './drawers.ts'
 import type { KnownRelease } from './known.ts'
 import { compareOrder } from './order.ts'
 import { countSigners, isMet } from './quorum.ts'
-import type { Item, Scene, Standing } from './standing.ts'
+import type { Scene } from './standing.ts'
 
-type Entry<T> = [string, T]
+type Entry = [string, Held]
 
 /**
- * One draw number under two releases: the one with the higher (epoch, seq, channel, id) is refused
- * wherever both are known, whatever came first; both stay as the proof (S101).
+ * If two releases use one draw number, marks the one with the higher (epoch, seq, channel, id) as
+ * `DRAW_REUSED`, regardless of arrival order. Both are kept as proof (S101).
  */
-export function withoutReuse<T extends Item & { readonly standing: Standing }>(
-  entries: readonly Entry<T>[],
-  scene: Scene
-): Entry<T>[] {
+export function withoutReuse(
+  entries: readonly Entry[],
+  context: Scene
+): Entry[] {
   const first = new Map<number, KnownRelease>()
   for (const [, item] of entries) {
-    if (item.any.tag !== 'release' || !hasDrawn(item.any.known, item, scene)) continue
+    if (item.any.tag !== 'release' || !hasDrawn(item.any.known, item, context)) continue
     const { drawNumber } = item.any.known.body
     const holder = drawNumber === null ? undefined : first.get(drawNumber)
     if (drawNumber === null) continue
@@ -26,28 +27,23 @@ export function withoutReuse<T extends Item & { readonly standing: Standing }>(
       first.set(drawNumber, item.any.known)
     }
   }
-  return entries.map(([hex, item]) => {
-    const { any, standing } = item
-    if (any.tag !== 'release' || any.known.body.drawNumber === null) return [hex, item]
-    const holder = first.get(any.known.body.drawNumber)
-    if (holder === undefined || equal(holder.id, any.known.id)) return [hex, item]
+  return entries.map(([hex, item]): Entry => {
+    const { any: parsed, standing } = item
+    if (parsed.tag !== 'release' || parsed.known.body.drawNumber === null) return [hex, item]
+    const holder = first.get(parsed.known.body.drawNumber)
+    if (holder === undefined || equal(holder.id, parsed.known.id)) return [hex, item]
     if (standing.tag !== 'admitted') return [hex, item]
-    const message = `draw number ${any.known.body.drawNumber} belongs to another release`
+    const message = `draw number ${parsed.known.body.drawNumber} belongs to another release`
     return [hex, { ...item, standing: { tag: 'kept', code: 'DRAW_REUSED', message } }]
   })
 }
 
-/** Used up once a quorum, now or under the trust it names, stood beside all values. */
-function hasDrawn(known: KnownRelease, { standing, settled }: Judged, { chain }: Scene): boolean {
+/** A number is spent once a release has all values and a quorum, now or under its own trust. */
+function hasDrawn(known: KnownRelease, { standing, settled }: Held, { chain }: Scene): boolean {
   if (standing.tag === 'admitted' || settled) return true
   const named = trustOf(chain.path, known.body.head.trustId)
   if (named === null || drawsOf(known, named.body).tag !== 'complete') return false
   return isMet(countSigners(named.body, 'release', known))
-}
-
-interface Judged {
-  readonly standing: Standing
-  readonly settled: boolean
 }
 
 function compareDraw(a: KnownRelease, b: KnownRelease): number {

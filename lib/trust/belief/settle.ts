@@ -1,3 +1,4 @@
+/** Derives a trust state from a set of statements, and provides basic lookups on it. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Base, Believed, Held } from './believed.ts'
 import { trustOf, walk, type Checkpoint } from './chain.ts'
@@ -7,110 +8,108 @@ import { byNumber } from './order.ts'
 import { withoutReuse } from './reuse.ts'
 import type { Item, Scene } from './standing.ts'
 
-/** What a node believes that has been told a network id and nothing else. */
+/** The state of a node that knows only its join string. */
 export function believeNothing(network: Bytes, checkpoint: Checkpoint | null = null): Believed {
   return settle({ network, checkpoint, adopted: null, items: new Map() })
 }
 
-/** Draws every consequence of the statements held: chain, standing of each, what is in force. */
-export function settle(base: Base): Believed {
-  const { network, checkpoint } = base
-  const entries = [...base.items].toSorted(([a], [b]) => (a < b ? -1 : 1))
+/** Computes the chain, the status of each statement and the lists of those in force. */
+export function settle(input: Base): Believed {
+  const { network, checkpoint } = input
+  const entries = [...input.items].toSorted(([a], [b]) => (a < b ? -1 : 1))
   const chain = walk({
     network,
     checkpoint,
-    start: startOf(base),
-    trusts: entries.flatMap(([, { any }]) => (any.tag === 'trust' ? [any.known] : []))
+    start: startingTrustId(input),
+    trusts: entries.flatMap(([, { any: parsed }]) => (parsed.tag === 'trust' ? [parsed.known] : []))
   })
-  const scene: Scene = { network, checkpoint, chain, items: base.items }
-  const all = entries.map(([hex, item]): [string, Held] => [hex, judged(item, scene)])
-  const held = new Map(withoutReuse(all, scene))
+  const context: Scene = { network, checkpoint, chain, items: input.items }
+  const all = entries.map(([hex, item]): [string, Held] => [hex, judged(item, context)])
+  const held = new Map(withoutReuse(all, context))
   const { current } = chain
   return {
     network,
     checkpoint,
-    adopted: current ? { version: current.body.version, id: current.id } : base.adopted,
+    adopted: current ? { version: current.body.version, id: current.id } : input.adopted,
     trust: current,
     trusts: chain.path,
     fork: chain.fork,
     held,
-    ...inForce(held)
+    ...collectInForce(held)
   }
 }
 
 /**
- * Goes on along the chain from the trust that is stood on now, 256 steps at most (S20); null at its
- * end. Each call is a cycle: what came of it is written down before the next.
+ * Advances up to 256 steps from the current trust (S20). Returns null at the end of the chain. The
+ * caller persists each result before calling again.
  */
-export function walkOn(believed: Believed): Believed | null {
-  const next = settle(baseOf(believed))
-  const { adopted } = believed
+export function walkOn(trustState: Believed): Believed | null {
+  const next = settle(baseOf(trustState))
+  const { adopted } = trustState
   const isEnd = adopted !== null && next.adopted !== null && equal(adopted.id, next.adopted.id)
   return isEnd || next.adopted === null ? null : next
 }
 
-/** Where one statement stands, its draw number apart: others may have used it. */
-export function judged({ any, settled }: Item, scene: Scene): Held {
-  const standing = judge({ any, settled }, scene)
-  const isQuorate = standing.tag === 'admitted' || standing.tag === 'kept'
-  return { any, settled: settled || isQuorate, standing }
+/** Evaluates one statement, without checking for draw number reuse. */
+export function judged({ any: parsed, settled }: Item, context: Scene): Held {
+  const status = judge({ any: parsed, settled }, context)
+  const isQuorate = status.tag === 'admitted' || status.tag === 'kept'
+  return { any: parsed, settled: settled || isQuorate, standing: status }
 }
 
-/** The parts of a belief that the next one is made from. */
-export function baseOf(believed: Believed): Base {
-  const { network, checkpoint, adopted, held } = believed
+/** Extracts the inputs from which the next state is derived. */
+export function baseOf(trustState: Believed): Base {
+  const { network, checkpoint, adopted, held } = trustState
   return { network, checkpoint, adopted, items: held }
 }
 
-/** The newest of what was adopted and what the join string names, else T1. */
-function startOf({ network, checkpoint, adopted }: Base): Bytes {
+/** The newer of the adopted trust and the checkpoint; trust 1 if there is neither. */
+function startingTrustId({ network, checkpoint, adopted }: Base): Bytes {
   if (adopted !== null && adopted.version >= (checkpoint?.version ?? 0)) return adopted.id
   return checkpoint?.id ?? network
 }
 
 type InForce = Pick<Believed, 'releases' | 'controls' | 'eras' | 'revokes' | 'lifted'>
 
-function inForce(held: ReadonlyMap<string, Held>): InForce {
+function collectInForce(held: ReadonlyMap<string, Held>): InForce {
   const releases: KnownRelease[] = []
   const controls: KnownControl[] = []
   const eras: KnownEra[] = []
   const revokes: KnownRevoke[] = []
-  for (const { any, standing } of held.values()) {
-    if (standing.tag !== 'admitted') continue
-    if (any.tag === 'release') releases.push(any.known)
-    if (any.tag === 'control') controls.push(any.known)
-    if (any.tag === 'era') eras.push(any.known)
-    if (any.tag === 'revoke') revokes.push(any.known)
+  for (const { any: parsed, standing: status } of held.values()) {
+    if (status.tag !== 'admitted') continue
+    if (parsed.tag === 'release') releases.push(parsed.known)
+    if (parsed.tag === 'control') controls.push(parsed.known)
+    if (parsed.tag === 'era') eras.push(parsed.known)
+    if (parsed.tag === 'revoke') revokes.push(parsed.known)
   }
   const lifts = controls.flatMap(({ body }) => (body.action === 'resume' ? body.lifts : []))
   const lifted = new Set(lifts.map(toHex))
   return { releases: releases.toSorted(byChannel), controls, eras, revokes, lifted }
 }
 
-/** Channels by name, in each the newest first; of one number the lowest id. */
+/** Sorts by channel name, then newest first, then by id. */
 export function byChannel(a: KnownRelease, b: KnownRelease): number {
   return byNumber(a, b) || compare(a.id, b.id)
 }
 
-/** The trust that a statement names, if it lies on the own branch. */
-export function namedTrust(believed: Believed, trustId: Bytes): KnownTrust | null {
-  return trustOf(believed.trusts, trustId)
+/** The trust that a statement references, if it is on this node's branch. */
+export function namedTrust(trustState: Believed, trustId: Bytes): KnownTrust | null {
+  return trustOf(trustState.trusts, trustId)
 }
 
-/**
- * Whether the current trust has expired; judged by callers, never part of what is believed (S22).
- */
+/** Whether the current trust has expired. Expiry is not part of the trust state (S22). */
 export function expired({ trust }: Believed, nowMs: number): boolean {
   return trust !== null && trust.body.expiresMs <= nowMs
 }
 
-/** A release that is held, whatever its standing; for nodes that run it. */
-export function releaseOf(believed: Believed, id: Bytes): KnownRelease | null {
-  const any = believed.held.get(toHex(id))?.any
-  return any?.tag === 'release' ? any.known : null
+/** Finds a held release regardless of its status, as a node may still be running it. */
+export function releaseOf(trustState: Believed, id: Bytes): KnownRelease | null {
+  const parsed = trustState.held.get(toHex(id))?.any
+  return parsed?.tag === 'release' ? parsed.known : null
 }
 
-/** Whether the trust that the join string names is not here yet; nothing is installed below it. */
+/** Whether the join string's checkpoint has yet to be reached. Nothing is installed until then. */
 export function isBelowCheckpoint({ checkpoint, trust }: Believed): boolean {
   return checkpoint !== null && (trust?.body.version ?? 0) < checkpoint.version
 }

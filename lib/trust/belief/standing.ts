@@ -4,10 +4,10 @@ import type { Chain, Checkpoint } from './chain.ts'
 import type { AnyKnown } from './known.ts'
 import type { Count } from './quorum.ts'
 
-/** What a held statement is to this node now. */
+/** The status of a statement under this node's current trust chain. */
 export type Standing =
   | { readonly tag: 'admitted' }
-  /** It has its quorum, is kept and spread, and is not acted on: a proof, or for a newer node. */
+  /** Has its quorum and is relayed but not acted on: it is a proof, or needs a newer node. */
   | { readonly tag: 'kept'; readonly code: Code; readonly message: string }
   | {
       readonly tag: 'pending'
@@ -22,7 +22,7 @@ export interface Scene {
   readonly network: Bytes
   readonly checkpoint: Checkpoint | null
   readonly chain: Chain
-  /** All statements held, by the hex of their ids. */
+  /** All held statements, by hex id. */
   readonly items: ReadonlyMap<string, Item>
 }
 
@@ -33,8 +33,8 @@ export interface Item {
 
 export const admitted: Standing = { tag: 'admitted' }
 
-export function short({ have, need }: Count, what: string): Standing {
-  const message = `${what} has ${have} of ${need} signatures`
+export function short({ have, need }: Count, subject: string): Standing {
+  const message = `${subject} has ${have} of ${need} signatures`
   return { tag: 'pending', code: 'THRESHOLD_NOT_MET', message, have, need }
 }
 
@@ -42,7 +42,7 @@ export function gap({ have, need }: Pick<Count, 'have' | 'need'>, message: strin
   return { tag: 'pending', code: 'TRUST_GAP', message, have, need }
 }
 
-export function unsupported(what: string): Extract<Standing, { tag: 'kept' }> {
-  const message = `${what} needs a newer node to be acted on`
+export function unsupported(subject: string): Extract<Standing, { tag: 'kept' }> {
+  const message = `${subject} needs a newer node to be acted on`
   return { tag: 'kept', code: 'UNSUPPORTED', message }
 }

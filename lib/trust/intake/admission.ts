@@ -16,14 +16,14 @@ import { keysWithPart, sameEntries, unite, withEntries, type Looked } from './pa
 import { superfluous } from './pending.ts'
 import { readStatement } from './read.ts'
 
-/** What became of one statement from one carrier. */
+/** The result of submitting one statement. */
 export type Ruling =
-  /** It is in force from now on. `alarm`: it is, and something is wrong beside it (S22, S42). */
+  /** Now in force. `alarm` reports a related problem, such as expiry or equivocation (S22, S42). */
   | { readonly tag: 'admitted'; readonly id: Bytes; readonly alarm: Code | null }
-  /** Further signatures on one that was in force, or kept, before. */
+  /** Added signatures to a statement that was already admitted or kept. */
   | { readonly tag: 'improved'; readonly id: Bytes }
   | { readonly tag: 'known'; readonly id: Bytes }
-  /** It has its quorum and is kept and spread, but not acted on (S10, S17, S101). */
+  /** Has its quorum and is stored and relayed, but not acted on (S10, S17, S101). */
   | {
       readonly tag: 'kept'
       readonly code: Code
@@ -38,10 +38,10 @@ export type Ruling =
       readonly have: number
       readonly need: number
       readonly id: Bytes
-      /** False if it brought nothing that was not here. */
+      /** False if this copy added nothing. */
       readonly isNew: boolean
     }
-  /** Nothing of it is kept. `id` is null where it could not be read. */
+  /** Discarded. `id` is null if it could not be decoded. */
   | {
       readonly tag: 'refused'
       readonly code: Code
@@ -50,126 +50,126 @@ export type Ruling =
     }
 
 export interface AdmissionOptions {
-  /** Releases that this node runs, keeps or fetches: they are never forgotten. */
+  /** Releases this node runs, retains or is fetching. They are exempt from eviction. */
   readonly inUse?: readonly Bytes[]
 }
 
 /**
- * Takes statements in, one after the other, from a belief to the next one. Each costs its check and
- * what follows from it, not a look at all that is held.
+ * Applies a sequence of statements to a trust state. Each one is verified and applied
+ * incrementally, without re-evaluating the whole state.
  */
 export class Admission {
   readonly #inUse: readonly Bytes[]
-  #believed: Believed
-  /** Null while a belief stands: whoever goes on from that first has the ledger. */
-  #open: Ledger | null = null
+  #trustState: Believed
+  /** Null when no update is in progress; the ledger is then free for reuse. */
+  #openLedger: Ledger | null = null
 
   constructor(start: Believed, { inUse = [] }: AdmissionOptions = {}) {
-    this.#believed = start
+    this.#trustState = start
     this.#inUse = inUse
   }
 
-  /** What is believed on the way; it changes with each statement taken. */
+  /** A live view of the state, which changes with each statement. */
   get view(): Believed {
-    return this.#open ?? this.#believed
+    return this.#openLedger ?? this.#trustState
   }
 
-  /** What is believed after all of them, as a value. The bound holds again: see `forget`. */
+  /** Enforces the storage limits and returns the resulting immutable state. */
   believed(): Believed {
-    if (this.#open === null) return this.#believed
-    forget(this.#open, this.#inUse)
-    this.#believed = this.#open.close()
-    this.#open = null
-    return this.#believed
+    if (this.#openLedger === null) return this.#trustState
+    forget(this.#openLedger, this.#inUse)
+    this.#trustState = this.#openLedger.close()
+    this.#openLedger = null
+    return this.#trustState
   }
 
   get #ledger(): Ledger {
-    this.#open ??= Ledger.of(this.#believed)
-    return this.#open
+    this.#openLedger ??= Ledger.of(this.#trustState)
+    return this.#openLedger
   }
 
-  /** Judges one statement, as `admit` does. */
+  /** Validates and applies one statement; see `admit`. */
   take(statement: Statement, nowMs: number): Ruling {
     const ledger = this.#ledger
-    let any: AnyKnown
+    let parsed: AnyKnown
     try {
-      any = readStatement(ledger.network, statement)
+      parsed = readStatement(ledger.network, statement)
     } catch (error) {
       if (!isOtaError(error)) throw error
       return { tag: 'refused', code: error.code, message: error.message, id: null }
     }
-    const { id } = any.known
+    const { id } = parsed.known
     const hex = toHex(id)
     const before = ledger.held.get(hex) ?? null
-    const start = before?.any ?? any
-    if (!canBegin(ledger, start)) {
-      const message = 'no trust is here yet that could say who counts'
+    const start = before?.any ?? parsed
+    if (!canVerify(ledger, start)) {
+      const message = 'no trust is available to verify the signers'
       return { tag: 'refused', code: 'TRUST_GAP', message, id }
     }
-    // S13: counted before the first signature is tried.
+    // Limit the number of signatures before verifying any (S13).
     const parts = keysWithPart(ledger, start)
-    const most = Math.max(entriesLeast, 2 * parts.size)
-    if (statement.entries.length > most) {
-      return tooMany(id, `${statement.entries.length} signatures, need at most ${most}`)
+    const max = Math.max(minEntryLimit, 2 * parts.size)
+    if (statement.entries.length > max) {
+      return overLimit(id, `${statement.entries.length} signatures, at most ${max} allowed`)
     }
-    const looked = unite(ledger, start, { entries: statement.entries, parts })
-    if (before !== null && sameEntries(looked.entries, before.any.known.statement.entries)) {
-      return unchanged(before, looked, id)
+    const merged = unite(ledger, start, { entries: statement.entries, parts })
+    if (before !== null && sameEntries(merged.entries, before.any.known.statement.entries)) {
+      return unchanged(before, merged, id)
     }
-    const unproven = lackOfPossession(ledger, start, looked)
-    if (unproven !== null) return { tag: 'refused', code: 'BAD_TRUST', message: unproven, id }
-    return this.#hold({ any: withEntries(start, looked), hex, before, looked }, nowMs)
+    const possessionError = checkPossession(ledger, start, merged)
+    if (possessionError !== null) return { tag: 'refused', code: 'BAD_TRUST', message: possessionError, id }
+    return this.#store({ any: withEntries(start, merged), hex, before, looked: merged }, nowMs)
   }
 
-  #hold({ any, hex, before, looked }: Change, nowMs: number): Ruling {
-    const { id, signers } = any.known
+  #store({ any: parsed, hex, before, looked: merged }: Change, nowMs: number): Ruling {
+    const { id, signers } = parsed.known
     const ledger = this.#ledger
-    // Nobody who counts signed it: it costs its check and nothing else (S99).
+    // A statement with no eligible signer is never stored (S99).
     if (signers.length === 0)
-      return this.#ruling({ before, looked, held: ledger.look(any), isHeld: false, id })
-    const full = before === null ? lackOfRoom(ledger, any) : null
-    if (full !== null) return tooMany(id, full)
+      return this.#toResult({ before, looked: merged, held: ledger.look(parsed), isHeld: false, id })
+    const limitError = before === null ? checkLimits(ledger, parsed) : null
+    if (limitError !== null) return overLimit(id, limitError)
     const { trust } = ledger
-    const held = ledger.put(hex, any)
-    const mayCrowd = ledger.waiting.has(hex) || any.tag === 'release' || trust !== ledger.trust
-    if (mayCrowd && ledger.waiting.size > 0) ledger.drop(superfluous(ledger))
+    const held = ledger.put(hex, parsed)
+    const affectsPending = ledger.waiting.has(hex) || parsed.tag === 'release' || trust !== ledger.trust
+    if (affectsPending && ledger.waiting.size > 0) ledger.drop(superfluous(ledger))
     forget(ledger, this.#inUse, false)
     const isHeld = ledger.held.has(hex)
-    const isAlarming = held.standing.tag === 'admitted'
-    const alarm = isAlarming ? alarmOf(ledger, any, nowMs) : null
-    return this.#ruling({ before, looked, held, isHeld, id, alarm })
+    const isAdmitted = held.standing.tag === 'admitted'
+    const alarm = isAdmitted ? detectAlarm(ledger, parsed, nowMs) : null
+    return this.#toResult({ before, looked: merged, held, isHeld, id, alarm })
   }
 
-  #ruling({ before, looked, held, isHeld, id, alarm = null }: Outcome): Ruling {
-    const { standing } = held
-    switch (standing.tag) {
+  #toResult({ before, looked: merged, held, isHeld, id, alarm = null }: Outcome): Ruling {
+    const { standing: status } = held
+    switch (status.tag) {
       case 'admitted':
-        if (!isHeld) return tooMany(id, forgotten)
+        if (!isHeld) return overLimit(id, forgotten)
         if (before?.standing.tag === 'admitted') return { tag: 'improved', id }
         return { tag: 'admitted', id, alarm }
       case 'kept':
         if (before?.standing.tag === 'kept') return { tag: 'improved', id }
-        return { ...standing, id }
+        return { ...status, id }
       case 'pending': {
-        const { code, message } = blame(standing, looked)
-        if (isHeld) return { ...standing, code, message, id, isNew: true }
+        const { code, message } = refineError(status, merged)
+        if (isHeld) return { ...status, code, message, id, isNew: true }
         const { trust } = this.#ledger
         const counted = trust !== null && countUnderCurrent(held.any, trust).have > 0
         if (!counted) return { tag: 'refused', code, message, id }
-        return tooMany(id, 'its signers have 16 newer drafts waiting')
+        return overLimit(id, 'its signers have 16 newer drafts waiting')
       }
       case 'refused':
       default:
-        return { tag: 'refused', code: standing.code, message: standing.message, id }
+        return { tag: 'refused', code: status.code, message: status.message, id }
     }
   }
 }
 
-/** So many are looked at in any case: a lone signer's release survives a few strangers (S5). */
-const entriesLeast = 4
+/** Entries always allowed, so that a single-signer release tolerates a few unknown keys (S5). */
+const minEntryLimit = 4
 
-/** Why a statement with its quorum has no place. */
-export const forgotten = 'older than all that is kept here'
+/** Refusal message for a valid statement that was evicted immediately. */
+export const forgotten = 'older than all retained statements'
 
 interface Change {
   readonly any: AnyKnown
@@ -187,86 +187,86 @@ interface Outcome {
   readonly alarm?: Code | null
 }
 
-function tooMany(id: Bytes, message: string): Ruling {
+function overLimit(id: Bytes, message: string): Ruling {
   return { tag: 'refused', code: 'OVER_LIMIT', message, id }
 }
 
-/** Without a trust only those prove themselves whose ids were told: T1 and the checkpoint's. */
-function canBegin({ trust, network, checkpoint, adopted }: Believed, any: AnyKnown): boolean {
+/** Until a trust is adopted, only trusts known by id can be verified. */
+function canVerify({ trust, network, checkpoint, adopted }: Believed, parsed: AnyKnown): boolean {
   if (trust !== null) return true
-  const told = [network, checkpoint?.id, adopted?.id].filter((id) => id !== undefined)
-  return any.tag === 'trust' && told.some((id) => equal(id, any.known.id))
+  const knownIds = [network, checkpoint?.id, adopted?.id].filter((id) => id !== undefined)
+  return parsed.tag === 'trust' && knownIds.some((id) => equal(id, parsed.known.id))
 }
 
-/** design 1: T1 is signed by every key it lists, each proving that somebody holds it (S94). */
-function lackOfPossession({ network }: Believed, any: AnyKnown, looked: Looked): string | null {
-  if (any.tag !== 'trust' || !equal(any.known.id, network)) return null
-  const listed = keysOf(any.known.body)
-  const have = looked.signers.length
+/** Trust 1 must be signed by every key it lists, as proof of possession (S94). */
+function checkPossession({ network }: Believed, parsed: AnyKnown, merged: Looked): string | null {
+  if (parsed.tag !== 'trust' || !equal(parsed.known.id, network)) return null
+  const listed = keysOf(parsed.known.body)
+  const have = merged.signers.length
   if (have >= listed.length) return null
-  return `trust 1 has ${have} signatures, need one of each of its ${listed.length} keys`
+  return `trust 1 has ${have} signatures, need one from each of its ${listed.length} keys`
 }
 
-/** Why there is no place for one more, though nobody doubts its signatures; else null. */
-function lackOfRoom(ledger: Ledger, any: AnyKnown): string | null {
-  if (isCrowded(ledger, any)) return 'the trust it names has its share of such statements'
-  if (any.tag === 'trust') {
-    const { version } = any.known.body
+/** Returns an error message if adding the statement would exceed a limit, otherwise null. */
+function checkLimits(ledger: Ledger, parsed: AnyKnown): string | null {
+  if (isCrowded(ledger, parsed)) return 'too many statements of this type under its trust'
+  if (parsed.tag === 'trust') {
+    const { version } = parsed.known.body
     const rivals = [...ledger.held.values()].filter(
       (held) => held.any.tag === 'trust' && held.any.known.body.version === version && held.settled
     )
     return rivals.length < rivalsMax ? null : `trust ${version} has ${rivals.length} rivals already`
   }
-  if (any.tag !== 'release') return null
-  const { channel } = any.known.body
+  if (parsed.tag !== 'release') return null
+  const { channel } = parsed.known.body
   const { releases } = ledger
-  if (releases[endOf(releases, channel) - 1]?.body.channel === channel) return null
+  if (releases[channelEnd(releases, channel) - 1]?.body.channel === channel) return null
   const full = countChannels(releases) >= channelsMax
-  return full ? `channel ${channel} would be one more than ${channelsMax}` : null
+  return full ? `channel ${channel} exceeds the limit of ${channelsMax} channels` : null
 }
 
-/** Channels in force; the releases lie channel by channel. */
+/** Counts the channels in a list sorted by channel. */
 function countChannels(releases: readonly KnownRelease[]): number {
   let count = 0
-  for (let at = 0; at < releases.length; count++) {
-    at = endOf(releases, releases[at]?.body.channel ?? '')
+  for (let index = 0; index < releases.length; count++) {
+    index = channelEnd(releases, releases[index]?.body.channel ?? '')
   }
   return count
 }
 
-/** The place behind the last release of a channel. */
-function endOf(releases: readonly KnownRelease[], channel: string): number {
+/** The index after the last release of a channel. */
+function channelEnd(releases: readonly KnownRelease[], channel: string): number {
   return placeIn(releases, channel, ({ body }, name) => (body.channel <= name ? -1 : 1))
 }
 
-function unchanged(before: Held, looked: Looked, id: Bytes): Ruling {
+function unchanged(before: Held, merged: Looked, id: Bytes): Ruling {
   if (before.standing.tag !== 'pending') return { tag: 'known', id }
-  const { code, message } = blame(before.standing, looked)
+  const { code, message } = refineError(before.standing, merged)
   return { ...before.standing, code, message, id, isNew: false }
 }
 
-/** Why a statement fell short, in its own words where this carrier's bytes are to blame. */
-function blame(
-  standing: { readonly code: Code; readonly message: string },
+/** Gives a more specific error if the sender supplied invalid signatures or proofs. */
+function refineError(
+  status: { readonly code: Code; readonly message: string },
   { signers, bad, badProofs }: Looked
 ): { readonly code: Code; readonly message: string } {
-  if (standing.code === 'DRAW_INCOMPLETE' && badProofs > 0) {
-    const message = `${standing.message}; a path does not meet its root`
+  if (status.code === 'DRAW_INCOMPLETE' && badProofs > 0) {
+    const message = `${status.message}; a draw proof does not match its root`
     return { code: 'DRAW_INVALID', message }
   }
   if (signers.length === 0 && bad > 0) {
-    return { code: 'BAD_SIGNATURE', message: `${standing.message}; none of ${bad} verifies` }
+    return { code: 'BAD_SIGNATURE', message: `${status.message}; ${bad} failed verification` }
   }
-  return standing
+  return status
 }
 
-function alarmOf(believed: Believed, any: AnyKnown, nowMs: number): Code | null {
-  if (any.tag === 'era') {
-    const { name, seq } = any.known.body
-    const rivals = believed.eras.filter(({ body }) => body.name === name && body.seq === seq)
+function detectAlarm(trustState: Believed, parsed: AnyKnown, nowMs: number): Code | null {
+  if (parsed.tag === 'era') {
+    const { name, seq } = parsed.known.body
+    const rivals = trustState.eras.filter(({ body }) => body.name === name && body.seq === seq)
     if (rivals.length > 1) return 'EQUIVOCATION'
   }
-  if (any.tag !== 'release') return null
-  if (equalNumbers(believed, any.known).length > 0) return 'EQUIVOCATION'
-  return expired(believed, nowMs) ? 'TRUST_EXPIRED' : null
+  if (parsed.tag !== 'release') return null
+  if (equalNumbers(trustState, parsed.known).length > 0) return 'EQUIVOCATION'
+  return expired(trustState, nowMs) ? 'TRUST_EXPIRED' : null
 }

@@ -3,47 +3,46 @@ import type { Statement } from '../../records/authority/statement.ts'
 import type { Believed } from '../belief/believed.ts'
 import { Admission, forgotten, type Ruling } from './admission.ts'
 
-type RulingOf<T extends Ruling['tag']> = Extract<Ruling, { readonly tag: T }>
+type ResultOf<T extends Ruling['tag']> = Extract<Ruling, { readonly tag: T }>
 
-/** What became of one statement from one carrier, and what is believed after it. */
+/** An admission result together with the resulting trust state. */
 export type Verdict =
-  | (RulingOf<'admitted' | 'improved' | 'kept'> & { readonly believed: Believed })
-  /** `believed` is null if nothing was new. */
-  | (Omit<RulingOf<'pending'>, 'isNew'> & { readonly believed: Believed | null })
-  | RulingOf<'known' | 'refused'>
+  | (ResultOf<'admitted' | 'improved' | 'kept'> & { readonly believed: Believed })
+  /** The state is null if nothing changed. */
+  | (Omit<ResultOf<'pending'>, 'isNew'> & { readonly believed: Believed | null })
+  | ResultOf<'known' | 'refused'>
 
 /**
- * Judges one statement, wherever it came from: network, form, keys, signatures, then its place
- * among everything held. Permission is counted under the current trust, refusal under the trust it
- * names; keys are counted, never signatures. Nothing is lost on the way: what was short waits, and
- * what this statement makes whole is admitted with it. `nowMs` only raises `TRUST_EXPIRED` as an
- * alarm: no clock decides what is believed.
+ * Validates one statement from any source: network, encoding, keys, signatures, then its relation
+ * to the statements held. Permissions count under the current trust and refusals under the trust
+ * they reference, by distinct key. An incomplete statement stays pending, and any that this one
+ * completes are admitted with it. `nowMs` affects only the `TRUST_EXPIRED` alarm.
  */
-export function admit(believed: Believed, statement: Statement, nowMs: number): Verdict {
-  const admission = new Admission(believed)
-  const ruling = admission.take(statement, nowMs)
-  return verdictOf(ruling, admission.believed())
+export function admit(trustState: Believed, statement: Statement, nowMs: number): Verdict {
+  const admission = new Admission(trustState)
+  const result = admission.take(statement, nowMs)
+  return verdictOf(result, admission.believed())
 }
 
 /**
- * A ruling as its carrier hears it, beside what is believed in the end: what was in force on the
- * way and found no place beside newer ones is refused.
+ * Combines a result with the final state of its batch. A statement that was admitted and then
+ * evicted by newer ones is reported as refused.
  */
-export function verdictOf(ruling: Ruling, believed: Believed): Verdict {
-  switch (ruling.tag) {
+export function verdictOf(result: Ruling, trustState: Believed): Verdict {
+  switch (result.tag) {
     case 'known':
     case 'refused':
-      return ruling
+      return result
     case 'pending': {
-      const { isNew, ...rest } = ruling
-      return { ...rest, believed: isNew ? believed : null }
+      const { isNew, ...rest } = result
+      return { ...rest, believed: isNew ? trustState : null }
     }
     case 'admitted':
-      if (believed.held.has(toHex(ruling.id))) return { ...ruling, believed }
-      return { tag: 'refused', code: 'OVER_LIMIT', message: forgotten, id: ruling.id }
+      if (trustState.held.has(toHex(result.id))) return { ...result, believed: trustState }
+      return { tag: 'refused', code: 'OVER_LIMIT', message: forgotten, id: result.id }
     case 'improved':
     case 'kept':
     default:
-      return { ...ruling, believed }
+      return { ...result, believed: trustState }
   }
 }

@@ -1,3 +1,4 @@
+/** Storage limits for statements that have reached their quorum. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import {
   authoritySetBytesMax,
@@ -12,57 +13,57 @@ import { byNumber } from '../belief/order.ts'
 import { byChannel } from '../belief/settle.ts'
 import { isLiveControl, isNewestEra } from '../views/digest.ts'
 
-/** So far a batch may grow beyond the bound before what is too much is looked for. */
-const slack = 256
+/** How far a batch may exceed the statement limit before eviction runs. */
+const batchSlack = 256
 
 /**
- * Lets the oldest go of what no longer matters, once there are more than 256 statements or 8 MiB.
- * Never forgotten: a trust, a refusal that no resume has lifted, a floor and the release it names,
- * a resume (it keeps dead what it lifted), the newest eras, revokes in force, the newest releases
- * of each channel, and what the node says is in use. So nothing that a digest is made of changes,
- * and no flood of any statements can push a refusal out: the bound gives way instead, up to the
- * share that each trust has (`isCrowded`).
+ * Evicts the oldest obsolete statements once there are more than 256, or more than 8 MiB.
+ *
+ * Never evicted: trusts, unlifted refusals, floors and their releases, resumes, the newest eras,
+ * revokes in force, each channel's newest releases, and releases in use. Eviction therefore never
+ * changes the digest, and a flood cannot displace a refusal. Those statements may exceed the limit,
+ * up to a quota per trust (`exceedsQuota`).
  */
-export function forget(ledger: Ledger, inUse: readonly Bytes[], isLast = true): void {
-  const most = authoritySetMax + (isLast ? 0 : slack)
-  if (ledger.settledCount <= most && ledger.settledBytes <= authoritySetBytesMax) return
-  const { loose, needed } = survey(ledger, inUse)
-  for (const { hex } of loose.toSorted(goesFirst)) {
-    if (!isOver(ledger)) return
+export function forget(ledger: Ledger, inUse: readonly Bytes[], isEndOfBatch = true): void {
+  const max = authoritySetMax + (isEndOfBatch ? 0 : batchSlack)
+  if (ledger.settledCount <= max && ledger.settledBytes <= authoritySetBytesMax) return
+  const { loose: candidates, needed } = scan(ledger, inUse)
+  for (const { hex } of candidates.toSorted(byEvictionOrder)) {
+    if (!isOverLimit(ledger)) return
     if (!needed.has(hex)) ledger.drop([hex])
   }
-  const tails = tailsOf(ledger, needed)
-  while (isOver(ledger)) {
+  const tails = evictableByChannel(ledger, needed)
+  while (isOverLimit(ledger)) {
     const oldest = takeOldest(tails)
     if (oldest === null) return
     ledger.drop([toHex(oldest.id)])
   }
 }
 
-function isOver({ settledCount, settledBytes }: Ledger): boolean {
+function isOverLimit({ settledCount, settledBytes }: Ledger): boolean {
   return settledCount > authoritySetMax || settledBytes > authoritySetBytesMax
 }
 
 /**
- * Whether the trust that it names has its share of statements that are never forgotten (for a
- * revoke: the key that signed it). First come stays, so that nobody pushes out a refusal with
- * others; a later trust has a share of its own, out of reach of keys that left before it.
+ * Whether the referenced trust (for a revoke, the signing key) has used up its quota of
+ * non-evictable statements. Earlier arrivals stay, so a refusal cannot be displaced. Each trust has
+ * its own quota, which previously retired keys cannot use.
  */
-export function isCrowded(ledger: Ledger, any: AnyKnown): boolean {
-  if (ledger.settledCount < lastingMax || !isLasting(any)) return false
+export function isCrowded(ledger: Ledger, parsed: AnyKnown): boolean {
+  if (ledger.settledCount < lastingMax || !isPermanent(parsed)) return false
   let others = 0
   for (const held of ledger.held.values()) {
-    if (held.settled && isLasting(held.any) && isOfShare(held.any, any)) others++
+    if (held.settled && isPermanent(held.any) && sharesQuota(held.any, parsed)) others++
   }
   return others >= lastingMax
 }
 
-function isLasting(any: AnyKnown): boolean {
-  switch (any.tag) {
+function isPermanent(parsed: AnyKnown): boolean {
+  switch (parsed.tag) {
     case 'control':
-      return any.known.body.action !== 'widen'
+      return parsed.known.body.action !== 'widen'
     case 'release':
-      return any.known.body.floor.tag !== 'none'
+      return parsed.known.body.floor.tag !== 'none'
     case 'era':
     case 'revoke':
       return true
@@ -73,67 +74,67 @@ function isLasting(any: AnyKnown): boolean {
   }
 }
 
-function isOfShare(held: AnyKnown, any: AnyKnown): boolean {
-  if (any.tag === 'revoke' || held.tag === 'revoke') {
-    if (held.tag !== any.tag) return false
-    return held.known.signers.some((key) => any.known.signers.some((other) => equal(key, other)))
+function sharesQuota(held: AnyKnown, parsed: AnyKnown): boolean {
+  if (parsed.tag === 'revoke' || held.tag === 'revoke') {
+    if (held.tag !== parsed.tag) return false
+    return held.known.signers.some((key) => parsed.known.signers.some((other) => equal(key, other)))
   }
-  const isNamed = 'head' in any.known.body && 'head' in held.known.body
-  if (!isNamed || held.tag !== any.tag) return false
-  return equal(held.known.body.head.trustId, any.known.body.head.trustId)
+  const isNamed = 'head' in parsed.known.body && 'head' in held.known.body
+  if (!isNamed || held.tag !== parsed.tag) return false
+  return equal(held.known.body.head.trustId, parsed.known.body.head.trustId)
 }
 
-/** Something other than a release in force, and when it goes. */
-interface Loose {
+/** An evictable statement other than an admitted release. Lower ranks are evicted first. */
+interface Candidate {
   readonly hex: string
   readonly rank: number
   readonly issuedMs: number
 }
 
-function goesFirst(a: Loose, b: Loose): number {
+function byEvictionOrder(a: Candidate, b: Candidate): number {
   return a.rank - b.rank || a.issuedMs - b.issuedMs || (a.hex < b.hex ? -1 : 1)
 }
 
-interface Survey {
-  readonly loose: readonly Loose[]
-  /** Releases, in hex, that something which is never forgotten needs. */
+interface ScanResult {
+  readonly loose: readonly Candidate[]
+  /** Hex ids of the releases that must be retained. */
   readonly needed: ReadonlySet<string>
 }
 
-/** One look at all that is held: what is of no use any more, and what others need. */
-function survey(ledger: Ledger, inUse: readonly Bytes[]): Survey {
-  const loose: Loose[] = []
+/** Finds the eviction candidates and the protected releases in one pass. */
+function scan(ledger: Ledger, inUse: readonly Bytes[]): ScanResult {
+  const candidates: Candidate[] = []
   const needed = new Set(inUse.map(toHex))
   const draws = new Map<number, string>()
   const lapsed: KnownRelease[] = []
   ledger.held.forEach((held, hex) => {
-    const { any, settled } = held
-    if (any.tag === 'control') addControl(any.known, ledger, needed)
-    if (any.tag === 'release' && settled) addRelease(any.known, hex, { ledger, needed, draws })
+    const { any: parsed, settled } = held
+    if (parsed.tag === 'control') protectForControl(parsed.known, ledger, needed)
+    if (parsed.tag === 'release' && settled) protectForRelease(parsed.known, hex, { ledger, needed, draws })
     if (ledger.waiting.has(hex)) return
-    if (any.tag === 'release' && held.standing.tag === 'pending') lapsed.push(any.known)
-    const rank = rankOf(held, ledger)
-    if (rank !== null) loose.push({ hex, rank, issuedMs: issuedMs(any) })
+    if (parsed.tag === 'release' && held.standing.tag === 'pending') lapsed.push(parsed.known)
+    const rank = evictionRank(held, ledger)
+    if (rank !== null) candidates.push({ hex, rank, issuedMs: issuedMs(parsed) })
   })
-  addNewest(lapsed.toSorted(byChannel), needed)
-  return { loose, needed }
+  protectNewest(lapsed.toSorted(byChannel), needed)
+  return { loose: candidates, needed }
 }
 
-/** Who goes first; null: never, or only as the oldest release of its channel. */
-function rankOf({ any, standing }: Held, believed: Believed): number | null {
-  switch (any.tag) {
+/** Eviction order. Null if never evicted, or only as the oldest release of its channel. */
+function evictionRank({ any: parsed, standing }: Held, trustState: Believed): number | null {
+  switch (parsed.tag) {
     case 'trust':
       return null
     case 'control': {
-      const { action } = any.known.body
+      const { action } = parsed.known.body
       if (action === 'resume') return null
       if (action === 'widen') {
-        return standing.tag === 'admitted' && isLiveControl(believed, any.known) ? null : 1
+        return standing.tag === 'admitted' && isLiveControl(trustState, parsed.known) ? null : 1
       }
-      return believed.lifted.has(toHex(any.known.id)) ? 1 : null
+      return trustState.lifted.has(toHex(parsed.known.id)) ? 1 : null
     }
     case 'era':
-      return isNewestEra(believed, any.known) ? null : 1
+      return isNewestEra(trustState, parsed.known) ? null : 1
     case 'revoke':
       return standing.tag === 'admitted' ? null : 0
     case 'release':
@@ -145,46 +146,46 @@ function rankOf({ any, standing }: Held, believed: Believed): number | null {
   }
 }
 
-/** A resume keeps its release, an abort that is not lifted the one that its floor names. */
-function addControl({ id, body }: KnownControl, { lifted }: Ledger, needed: Set<string>): void {
+/** A resume protects its release; an unlifted abort protects the release its floor names. */
+function protectForControl({ id, body }: KnownControl, { lifted }: Ledger, needed: Set<string>): void {
   const { action, release, floor } = body
   if (action === 'resume') needed.add(toHex(release))
   if (action !== 'abort' || floor.tag === 'none' || lifted.has(toHex(id))) return
   needed.add(toHex(floor.tag === 'self' ? release : floor.id))
 }
 
-interface Marks {
+interface ScanState {
   readonly ledger: Ledger
   readonly needed: Set<string>
   readonly draws: Map<number, string>
 }
 
-function addRelease({ body }: KnownRelease, hex: string, { ledger, needed, draws }: Marks): void {
+function protectForRelease({ body }: KnownRelease, hex: string, { ledger, needed, draws }: ScanState): void {
   const { floor, drawNumber } = body
   if (floor.tag !== 'none' && !ledger.lifted.has(hex)) {
     needed.add(hex)
     if (floor.tag === 'release') needed.add(toHex(floor.id))
   }
   if (drawNumber === null) return
-  // Both of one draw number are the proof, and without the first the second would be in force.
+  // Keep both releases that share a draw number: without the first, the second would be admitted.
   const other = draws.get(drawNumber)
   if (other !== undefined) needed.add(hex).add(other)
   draws.set(drawNumber, hex)
 }
 
-/** The newest of each channel. Of one number two are the proof, more of them add nothing (S42). */
-function addNewest(releases: readonly KnownRelease[], needed: Set<string>): void {
-  for (let at = 0; at < releases.length; at++) {
-    const isFirst = releases[at - 1]?.body.channel !== releases[at]?.body.channel
-    if (isFirst) for (const { id } of newestFrom(releases, at)) needed.add(toHex(id))
+/** Protects each channel's newest releases. Two with one number prove equivocation (S42). */
+function protectNewest(releases: readonly KnownRelease[], needed: Set<string>): void {
+  for (let i = 0; i < releases.length; i++) {
+    const isFirst = releases[i - 1]?.body.channel !== releases[i]?.body.channel
+    if (isFirst) for (const { id } of newestFrom(releases, i)) needed.add(toHex(id))
   }
 }
 
-/** The newest eight of the channel that begins at `start`, two of a number at most. */
+/** The newest eight releases of the channel beginning at `start`, at most two per number. */
 function newestFrom(releases: readonly KnownRelease[], start: number): readonly KnownRelease[] {
   const newest: KnownRelease[] = []
-  for (let at = start; at < releases.length && newest.length < releasesKeptMax; at++) {
-    const release = releases[at]
+  for (let i = start; i < releases.length && newest.length < releasesKeptMax; i++) {
+    const release = releases[i]
     if (release === undefined || release.body.channel !== releases[start]?.body.channel) break
     const before = newest.at(-2)
     if (before === undefined || byNumber(before, release) !== 0) newest.push(release)
@@ -192,41 +193,41 @@ function newestFrom(releases: readonly KnownRelease[], start: number): readonly 
   return newest
 }
 
-/** The releases of each channel that may go, the oldest last. */
-function tailsOf(
+/** The evictable releases of each channel, oldest last. */
+function evictableByChannel(
   { releases, held }: Ledger,
   needed: ReadonlySet<string>
 ): readonly KnownRelease[][] {
-  const kept = new Set<unknown>([...needed].map((hex) => held.get(hex)?.any.known))
+  const retained = new Set<unknown>([...needed].map((hex) => held.get(hex)?.any.known))
   const tails: KnownRelease[][] = []
   let tail: KnownRelease[] = []
   let channel: string | null = null
-  for (const [at, release] of releases.entries()) {
+  for (const [i, release] of releases.entries()) {
     if (release.body.channel !== channel) {
       channel = release.body.channel
       tail = []
       tails.push(tail)
-      for (const one of newestFrom(releases, at)) kept.add(one)
+      for (const newest of newestFrom(releases, i)) retained.add(newest)
     }
-    if (!kept.has(release)) tail.push(release)
+    if (!retained.has(release)) tail.push(release)
   }
   return tails
 }
 
-/** Within a channel the lowest order goes first, among channels the one whose last is oldest. */
+/** Removes the earliest-issued release among those at the end of each channel's list. */
 function takeOldest(tails: readonly KnownRelease[][]): KnownRelease | null {
   let oldest: KnownRelease[] | null = null
   for (const tail of tails) {
     const last = tail.at(-1)
-    const held = oldest?.at(-1)
-    const isOlder = held === undefined || (last?.body.head.issuedMs ?? 0) < held.body.head.issuedMs
+    const best = oldest?.at(-1)
+    const isOlder = best === undefined || (last?.body.head.issuedMs ?? 0) < best.body.head.issuedMs
     if (last !== undefined && isOlder) oldest = tail
   }
   return oldest?.pop() ?? null
 }
 
-/** The date inside; 0 for a type that cannot be read. */
-export function issuedMs(any: AnyKnown): number {
-  if (any.tag === 'other') return 0
-  return any.tag === 'trust' ? any.known.body.issuedMs : any.known.body.head.issuedMs
+/** The statement's signed date, or 0 for an unsupported type. */
+export function issuedMs(parsed: AnyKnown): number {
+  if (parsed.tag === 'other') return 0
+  return parsed.tag === 'trust' ? parsed.known.body.issuedMs : parsed.known.body.head.issuedMs
 }

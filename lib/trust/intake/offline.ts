@@ -1,3 +1,4 @@
+/** Verifies statement files without network access. */
 import { isZero, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { isOtaError } from '../../base/errors.ts'
@@ -13,94 +14,94 @@ import { admit } from './admit.ts'
 import { keysWithPart, unite, withEntries } from './parts.ts'
 import { readStatement } from './read.ts'
 
-/** What the bytes of one statement are worth, by their own signatures and nothing else. */
+/** The result of verifying a statement using only the signatures in its file. */
 export interface Judgement {
-  /** Null: it has its quorum and would be in force. */
+  /** Null if it has its quorum and would be admitted. */
   readonly code: Code | null
   readonly message: string
-  /** Null where it could not be read. */
+  /** Null if it could not be decoded. */
   readonly id: Bytes | null
   readonly tag: AnyKnown['tag'] | null
-  /** Keys that count on it, under the current trust of its judge or, of a trust, under itself. */
+  /** Valid signers under the current trust or, for a trust statement, under itself. */
   readonly have: number
   readonly need: number
-  /** Labels of those who count, in the order of the trust. */
+  /** Labels of the valid signers, in the trust's order. */
   readonly signers: readonly string[]
-  /** The belief with this statement in it; null where nobody founded one. */
+  /** The trust state including this statement, or null if there is none. */
   readonly believed: Believed | null
 }
 
 /**
- * Judges a file without a network: by what is believed here, or without a belief by a first trust,
- * which alone proves itself. Signatures that are held elsewhere do not help a file. No clock: a
- * trust that has expired is for the caller to tell. Throws nothing.
+ * Verifies one file against a trust state. Without a state, only a first trust can be verified.
+ * Signatures held elsewhere do not count, and the caller must check for expiry. Invalid input is
+ * reported in the result, not thrown.
  */
-export function judgeOffline(bytes: Bytes, believed: Believed | null): Judgement {
+export function judgeOffline(bytes: Bytes, trustState: Believed | null): Judgement {
   try {
-    return judgeStatement(decodeStatement(bytes), believed)
+    return verifyStatement(decodeStatement(bytes), trustState)
   } catch (error) {
     if (!isOtaError(error)) throw error
-    return { ...unread, code: error.code, message: error.message, believed }
+    return { ...undecoded, code: error.code, message: error.message, believed: trustState }
   }
 }
 
 /**
- * The same for the files of a folder, in the order given; each is judged in the light of them all,
- * so that trusts may lie anywhere among what names them.
+ * Verifies each file against the state built from all of them, so trusts may appear anywhere in the
+ * list. Results are in input order.
  */
 export function judgeAllOffline(
   files: readonly Bytes[],
-  believed: Believed | null
+  trustState: Believed | null
 ): readonly Judgement[] {
-  const whole = files.toSorted(trustsFirst).reduce<Believed | null>((before, bytes) => {
+  const combined = files.toSorted(trustsFirst).reduce<Believed | null>((before, bytes) => {
     const after = judgeOffline(bytes, before)
     return after.believed ?? before
-  }, believed)
-  return files.map((bytes) => judgeOffline(bytes, whole))
+  }, trustState)
+  return files.map((bytes) => judgeOffline(bytes, combined))
 }
 
-const unread = { id: null, tag: null, have: 0, need: 1, signers: [], believed: null }
+const undecoded = { id: null, tag: null, have: 0, need: 1, signers: [], believed: null }
 
-function judgeStatement(statement: Statement, given: Believed | null): Judgement {
-  const believed = given ?? found(statement)
-  const any = readStatement(believed?.network ?? statement.network, statement)
-  const { tag } = any
-  const { id } = any.known
-  if (believed === null) {
-    const message = 'no trust is here that could say who counts'
-    return { ...unread, code: 'TRUST_GAP', message, id, tag }
+function verifyStatement(statement: Statement, initial: Believed | null): Judgement {
+  const trustState = initial ?? bootstrapState(statement)
+  const parsed = readStatement(trustState?.network ?? statement.network, statement)
+  const { tag } = parsed
+  const { id } = parsed.known
+  if (trustState === null) {
+    const message = 'no trust is available to verify the signers'
+    return { ...undecoded, code: 'TRUST_GAP', message, id, tag }
   }
-  const after = admit(believed, statement, 0)
-  const whole = 'believed' in after && after.believed !== null ? after.believed : believed
-  const parts = keysWithPart(whole, any)
-  const alone = withEntries(any, unite(whole, any, { entries: statement.entries, parts }))
-  const { have, need, signers } = countOf(alone, whole)
-  const counted = { have, need, signers: signers.map(({ label }) => label), believed: whole }
-  const seen = { id, tag, ...counted }
-  const verdict = judgeAlone(alone, statement, whole)
-  return { ...seen, ...verdict }
+  const after = admit(trustState, statement, 0)
+  const combined = 'believed' in after && after.believed !== null ? after.believed : trustState
+  const parts = keysWithPart(combined, parsed)
+  const fileOnly = withEntries(parsed, unite(combined, parsed, { entries: statement.entries, parts }))
+  const { have, need, signers } = countValidSigners(fileOnly, combined)
+  const counted = { have, need, signers: signers.map(({ label }) => label), believed: combined }
+  const details = { id, tag, ...counted }
+  const verdict = verifyAsNew(fileOnly, statement, combined)
+  return { ...details, ...verdict }
 }
 
-type Said = Pick<Judgement, 'code' | 'message'>
+type Outcome = Pick<Judgement, 'code' | 'message'>
 
-/** What `admit` would say to it if it were not here already. */
-function judgeAlone(any: AnyKnown, statement: Statement, believed: Believed): Said {
-  const hex = toHex(any.known.id)
-  const held = believed.held.get(hex)
-  if (any.tag === 'trust' && held?.standing.tag === 'admitted')
-    return judgeChain(any.known, believed)
-  const items = new Map(believed.held)
+/** The result `admit` would give if the statement were not already held. */
+function verifyAsNew(parsed: AnyKnown, statement: Statement, trustState: Believed): Outcome {
+  const hex = toHex(parsed.known.id)
+  const held = trustState.held.get(hex)
+  if (parsed.tag === 'trust' && held?.standing.tag === 'admitted')
+    return verifyChainTrust(parsed.known, trustState)
+  const items = new Map(trustState.held)
   items.delete(hex)
-  const before = held === undefined ? believed : settle({ ...baseOf(believed), items })
+  const before = held === undefined ? trustState : settle({ ...baseOf(trustState), items })
   const verdict = admit(before, statement, 0)
-  if (verdict.tag === 'admitted') return { code: verdict.alarm, message: inForce }
-  return 'code' in verdict ? verdict : { code: null, message: inForce }
+  if (verdict.tag === 'admitted') return { code: verdict.alarm, message: validMessage }
+  return 'code' in verdict ? verdict : { code: null, message: validMessage }
 }
 
-const inForce = 'it has its quorum'
+const validMessage = 'it has its quorum'
 
-/** A trust on the way to the current one, by the signatures of this file alone. */
-function judgeChain(known: KnownTrust, { trusts, fork, network }: Believed): Said {
+/** Verifies a trust on the current chain using only this file's signatures. */
+function verifyChainTrust(known: KnownTrust, { trusts, fork, network }: Believed): Outcome {
   const { version } = known.body
   const own = countSigners(known.body, 'root', known)
   const isFirst = toHex(known.id) === toHex(network)
@@ -108,25 +109,25 @@ function judgeChain(known: KnownTrust, { trusts, fork, network }: Believed): Sai
     return { code: 'BAD_TRUST', message: 'trust 1 lacks the signature of a key that it lists' }
   }
   const below = trusts.filter(({ body }) => body.version < version)
-  const isLed = isFirst || below.length === 0 || below.some((one) => follows(one, known))
-  if (!isMet(own) || !isLed) {
+  const isLinked = isFirst || below.length === 0 || below.some((previous) => follows(previous, known))
+  if (!isMet(own) || !isLinked) {
     const message = `trust ${version} has ${own.have} of ${own.need} of its own root signatures`
     return { code: 'THRESHOLD_NOT_MET', message }
   }
   if (fork.some(({ id }) => toHex(id) === toHex(known.id))) {
-    const message = `trust ${version} is one of two valid trusts against each other`
+    const message = `trust ${version} conflicts with another valid trust`
     return { code: 'TRUST_FORK', message }
   }
-  return { code: null, message: inForce }
+  return { code: null, message: validMessage }
 }
 
-function countOf(any: AnyKnown, { trust }: Believed): Count {
-  if (any.tag === 'trust') return countSigners(any.known.body, 'root', any.known)
-  return trust === null ? { have: 0, need: 1, signers: [] } : countUnderCurrent(any, trust)
+function countValidSigners(parsed: AnyKnown, { trust }: Believed): Count {
+  if (parsed.tag === 'trust') return countSigners(parsed.known.body, 'root', parsed.known)
+  return trust === null ? { have: 0, need: 1, signers: [] } : countUnderCurrent(parsed, trust)
 }
 
-/** A first trust founds its network; anything else needs one. */
-function found(statement: Statement): Believed | null {
+/** An empty state for the network that a first trust defines; null for other statements. */
+function bootstrapState(statement: Statement): Believed | null {
   if (statement.type !== STATEMENT.trust || !isZero(statement.network)) return null
   return believeNothing(networkIdOf(statement))
 }
@@ -135,13 +136,13 @@ function trustsFirst(a: Bytes, b: Bytes): number {
   return versionOf(a) - versionOf(b)
 }
 
-/** Version of a trust; everything else comes behind. */
+/** Sort key: a trust's version, with all other statements last. */
 function versionOf(bytes: Bytes): number {
   try {
     const statement = decodeStatement(bytes)
     const network = isZero(statement.network) ? statementId(statement.canonical) : statement.network
-    const any = readStatement(network, statement)
-    if (any.tag === 'trust') return any.known.body.version
+    const parsed = readStatement(network, statement)
+    if (parsed.tag === 'trust') return parsed.known.body.version
   } catch (error) {
     if (!isOtaError(error)) throw error
   }

@@ -1,3 +1,4 @@
+/** Verifies incoming signatures and merges them with those already held. */
 import { copy, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { decodeEntry, encodeEntry, normaliseEntries } from '../../records/authority/entries.ts'
 import type { Member, RoleName } from '../../records/authority/roles.ts'
@@ -15,149 +16,149 @@ import type { AnyKnown, KnownTrust } from '../belief/known.ts'
 import { keysOf, membersOf } from '../belief/quorum.ts'
 import { namedTrust } from '../belief/settle.ts'
 
-/** The keys that may count on a statement, each once. */
+/** The set of keys whose signatures may count on a statement. */
 export interface Parts {
   readonly size: number
   has(key: Bytes): boolean
 }
 
 /**
- * The keys that may count on a statement: of its role under the current trust and under the one it
- * names, and the drawers it names; of a trust every key it lists and the roots it may follow.
+ * The keys eligible to sign a statement: its role under the current and the referenced trust, plus
+ * its drawers. For a trust: every key it lists, plus the root keys of possible predecessors.
  */
-export function keysWithPart(believed: Believed, any: AnyKnown): Parts {
-  const { trust } = believed
-  switch (any.tag) {
+export function keysWithPart(trustState: Believed, parsed: AnyKnown): Parts {
+  const { trust } = trustState
+  switch (parsed.tag) {
     case 'trust':
-      return partsOf(keysOf(any.known.body), ...rootsOf(believed).map(ofRole('root')))
+      return keySet(keysOf(parsed.known.body), ...chainTrusts(trustState).map(roleKeys('root')))
     case 'other':
-      return any.known.body.type === STATEMENT.trust
-        ? partsOf(...rootsOf(believed).map(ofRole('root')))
-        : partsOf(trust ? ofRole('release')(trust) : [])
+      return parsed.known.body.type === STATEMENT.trust
+        ? keySet(...chainTrusts(trustState).map(roleKeys('root')))
+        : keySet(trust ? roleKeys('release')(trust) : [])
     case 'revoke':
-      return partsOf(trust ? ofRole('enrol')(trust) : [])
+      return keySet(trust ? roleKeys('enrol')(trust) : [])
     case 'release':
     case 'control':
     case 'era': {
-      const named = namedTrust(believed, any.known.body.head.trustId)
-      const judges = named === trust || named === null ? [trust] : [trust, named]
-      const drawers = any.tag === 'release' ? any.known.body.drawers : []
-      const lists = judges.map((judge) => (judge === null ? [] : ofRole('release')(judge)))
-      return drawers.length > 0 ? partsOf(...lists, drawers) : partsOf(...lists)
+      const named = namedTrust(trustState, parsed.known.body.head.trustId)
+      const trusts = named === trust || named === null ? [trust] : [trust, named]
+      const drawers = parsed.tag === 'release' ? parsed.known.body.drawers : []
+      const lists = trusts.map((candidate) => (candidate === null ? [] : roleKeys('release')(candidate)))
+      return drawers.length > 0 ? keySet(...lists, drawers) : keySet(...lists)
     }
     default:
-      return partsOf()
+      return keySet()
   }
 }
 
-function rootsOf({ trust, trusts, fork }: Believed): readonly KnownTrust[] {
+function chainTrusts({ trust, trusts, fork }: Believed): readonly KnownTrust[] {
   return [...new Set([...trusts, ...fork, ...(trust ? [trust] : [])])]
 }
 
-/** Each list names a key at most once. */
-function partsOf(...lists: readonly (readonly Bytes[])[]): Parts {
+/** The union of `lists`, none of which may contain duplicates. */
+function keySet(...lists: readonly (readonly Bytes[])[]): Parts {
   const [first = []] = lists
   if (lists.length === 1 && first.length <= 16) {
-    return { size: first.length, has: (key) => first.some((one) => equal(one, key)) }
+    return { size: first.length, has: (key) => first.some((other) => equal(other, key)) }
   }
-  const names = new Set(lists.flatMap(namesOf))
-  return { size: names.size, has: (key) => names.has(toHex(key)) }
+  const hexKeys = new Set(lists.flatMap(toHexKeys))
+  return { size: hexKeys.size, has: (key) => hexKeys.has(toHex(key)) }
 }
 
-// Lists of keys are values, and those of a role are asked for at each statement.
-const keyLists = new WeakMap<readonly Member[], readonly Bytes[]>()
-const nameLists = new WeakMap<readonly Bytes[], readonly string[]>()
+// Key lists are immutable and needed for every statement, so cache them.
+const keyCache = new WeakMap<readonly Member[], readonly Bytes[]>()
+const hexCache = new WeakMap<readonly Bytes[], readonly string[]>()
 
-function namesOf(keys: readonly Bytes[]): readonly string[] {
-  const known = nameLists.get(keys) ?? keys.map(toHex)
-  nameLists.set(keys, known)
-  return known
+function toHexKeys(keys: readonly Bytes[]): readonly string[] {
+  const list = hexCache.get(keys) ?? keys.map(toHex)
+  hexCache.set(keys, list)
+  return list
 }
 
-function ofRole(name: RoleName): (trust: KnownTrust) => readonly Bytes[] {
+function roleKeys(name: RoleName): (trust: KnownTrust) => readonly Bytes[] {
   return ({ body }) => {
     const members = membersOf(body, name)
-    const known = keyLists.get(members) ?? members.map(({ key }) => key)
-    keyLists.set(members, known)
-    return known
+    const list = keyCache.get(members) ?? members.map(({ key }) => key)
+    keyCache.set(members, list)
+    return list
   }
 }
 
-/** What a look at foreign entries brought. */
+/** The result of merging untrusted signature entries. */
 export interface Looked {
-  /** Valid ones of keys with a part, those already held among them, as a writer lays them down. */
+  /** All valid entries of eligible keys, old and new, in canonical order. */
   readonly entries: readonly Entry[]
   readonly signers: readonly Bytes[]
-  /** Entries of keys with a part whose signature does not verify (S7, S12). */
+  /** Number of invalid signatures attributed to eligible keys (S7, S12). */
   readonly bad: number
-  /** Some of what was offered does not count, or is held already. */
+  /** Whether any entry was dropped as invalid, ineligible or duplicate. */
   readonly isStripped: boolean
-  /** Proofs that do not meet the root they must (S100). */
+  /** Number of draw proofs that do not match their root (S100). */
   readonly badProofs: number
 }
 
-/** Foreign entries, and whose may count: `keysWithPart`. */
+/** Untrusted entries, and the keys returned by `eligibleKeys`. */
 export interface Offer {
   readonly entries: readonly Entry[]
   readonly parts: Parts
 }
 
 /**
- * Takes from `entries` what counts, beside what is held already. A signature that is held is not
- * verified again; unknown keys and algorithms cost nothing and are dropped (S5, S11).
+ * Merges valid entries with those already held, which are not verified again. Entries with unknown
+ * keys or algorithms are dropped without verification (S5, S11).
  */
-export function unite(believed: Believed, any: AnyKnown, { entries, parts }: Offer): Looked {
-  const { statement } = any.known
-  const good: Entry[] = [...statement.entries]
+export function unite(trustState: Believed, parsed: AnyKnown, { entries, parts }: Offer): Looked {
+  const { statement } = parsed.known
+  const valid: Entry[] = [...statement.entries]
   let bad = 0
   let badProofs = 0
   for (const entry of entries) {
     const signature = decodeEntry(entry)
     if (signature === null || !parts.has(signature.key)) continue
-    const isHeld = good.some((other) => isOneSignature(other, entry))
+    const isHeld = valid.some((other) => sameSignature(other, entry))
     if (isHeld && signature.proof === null) continue
     if (!isHeld && !verify(statement.canonical, signature.signature, signature.key)) {
       bad++
       continue
     }
-    const proof = goodProof(believed, any, signature)
+    const proof = validProof(trustState, parsed, signature)
     if (signature.proof !== null && proof === null) badProofs++
-    good.push(proof === signature.proof ? entry : encodeEntry({ ...signature, proof }))
+    valid.push(proof === signature.proof ? entry : encodeEntry({ ...signature, proof }))
   }
-  const laid = normaliseEntries(good)
-  const isStripped = laid.length < statement.entries.length + entries.length
-  return { entries: laid, signers: laid.map(keyOf), bad, badProofs, isStripped }
+  const normalised = normaliseEntries(valid)
+  const isStripped = normalised.length < statement.entries.length + entries.length
+  return { entries: normalised, signers: normalised.map(entryKey), bad, badProofs, isStripped }
 }
 
 /**
- * The same statement with what a look at its entries brought. What is kept does not hold on to what
- * was stripped: both lie in one copy of the carrier's bytes.
+ * Returns the statement with the merged entries. If any were dropped, the rest is copied so that
+ * the received buffer can be freed.
  */
 export function withEntries(
-  any: AnyKnown,
+  parsed: AnyKnown,
   { entries, signers, isStripped }: Pick<Looked, 'entries' | 'signers' | 'isStripped'>
 ): AnyKnown {
-  const { statement: before } = any.known
-  const statement = isStripped ? alone(before, entries) : { ...before, entries }
-  // Cast: only entries and signers change, never the body that the tag stands for.
-  return { ...any, known: { ...any.known, statement, signers } } as AnyKnown
+  const { statement: before } = parsed.known
+  const statement = isStripped ? copyStatement(before, entries) : { ...before, entries }
+  // The cast is safe: the body, which determines the tag, is unchanged.
+  return { ...parsed, known: { ...parsed.known, statement, signers } } as AnyKnown
 }
 
-/** The proof, if its signer is a named drawer and it meets her root; else it is stripped. */
-function goodProof(believed: Believed, any: AnyKnown, { key, proof }: Signature): Bytes | null {
-  if (proof === null || any.tag !== 'release') return null
-  const named = namedTrust(believed, any.known.body.head.trustId)
-  const claim = named && claimOf(any.known.body, key, named.body)
+/** Returns the proof if its signer is a named drawer and it matches the root, otherwise null. */
+function validProof(trustState: Believed, parsed: AnyKnown, { key, proof }: Signature): Bytes | null {
+  if (proof === null || parsed.tag !== 'release') return null
+  const named = namedTrust(trustState, parsed.known.body.head.trustId)
+  const claim = named && claimOf(parsed.known.body, key, named.body)
   return claim !== null && checkProof(proof, claim) !== null ? proof : null
 }
 
-/** The same key and signature, whatever proof stands beside them: what was verified once. */
-function isOneSignature({ bytes: a }: Entry, { bytes: b }: Entry): boolean {
-  for (let at = 0; at < 96; at++) if (a[at] !== b[at]) return false
+/** Compares key and signature (the first 96 bytes), ignoring any draw proof. */
+function sameSignature({ bytes: a }: Entry, { bytes: b }: Entry): boolean {
+  for (let i = 0; i < 96; i++) if (a[i] !== b[i]) return false
   return true
 }
 
-function alone(statement: Statement, entries: readonly Entry[]): Statement {
+function copyStatement(statement: Statement, entries: readonly Entry[]): Statement {
   const canonical = copy(statement.canonical)
   return {
     ...statement,
@@ -167,11 +168,11 @@ function alone(statement: Statement, entries: readonly Entry[]): Statement {
   }
 }
 
-function keyOf({ bytes }: Entry): Bytes {
+function entryKey({ bytes }: Entry): Bytes {
   return bytes.slice(0, 32)
 }
 
-/** Whether two lists of entries, both as a writer lays them down, are the same. */
+/** Compares two entry lists that are in canonical order. */
 export function sameEntries(a: readonly Entry[], b: readonly Entry[]): boolean {
   return (
     a.length === b.length &&

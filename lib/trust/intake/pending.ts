@@ -6,25 +6,25 @@ import type { Ledger } from '../belief/ledger.ts'
 import { issuedMs } from './forget.ts'
 
 /**
- * Ids, in hex, of what waits and is not worth its place on disk: refused now, or without a valid
- * signature of a current key of its role, or behind the 16 newest of each of its signers (S99). The
- * newest stay, so that abandoned drafts never block a new one.
+ * Hex ids of the pending statements to discard: those now refused, not signed by any current key of
+ * their role, or not among the 16 newest of any signer (S99). Keeping the newest ensures that
+ * abandoned drafts never block a new one.
  */
 export function superfluous(ledger: Ledger): ReadonlySet<string> {
   const { trust } = ledger
   const drop = new Set<string>(ledger.waiting)
   const byKey = new Map<string, Held[]>()
   for (const hex of ledger.waiting) {
-    const held = ledger.held.get(hex)
-    if (held === undefined || held.standing.tag === 'refused' || trust === null) continue
-    for (const { key } of countUnderCurrent(held.any, trust).signers) {
+    const entry = ledger.held.get(hex)
+    if (entry === undefined || entry.standing.tag === 'refused' || trust === null) continue
+    for (const { key } of countUnderCurrent(entry.any, trust).signers) {
       const list = byKey.get(toHex(key)) ?? []
-      byKey.set(toHex(key), [...list, held])
+      byKey.set(toHex(key), [...list, entry])
     }
   }
   for (const list of byKey.values()) {
-    for (const { any } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
-      drop.delete(toHex(any.known.id))
+    for (const { any: parsed } of list.toSorted(newestFirst).slice(0, pendingPerKeyMax)) {
+      drop.delete(toHex(parsed.known.id))
     }
   }
   return drop

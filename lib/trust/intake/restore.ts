@@ -10,66 +10,64 @@ import { keysWithPart, unite, withEntries } from './parts.ts'
 import { superfluous } from './pending.ts'
 import { readStatement } from './read.ts'
 
-/** A statement read back from where this node keeps it. */
+/** A statement loaded from this node's storage. */
 export interface Stored {
   readonly statement: Statement
-  /** It lay among the trusted ones: it had its quorum here once. */
+  /** It was stored as trusted, so it once reached its quorum. */
   readonly settled: boolean
 }
 
 export interface Restored {
   readonly believed: Believed
-  /** Ids, in hex, of what was stored and is no longer worth its place. */
+  /** Hex ids of stored statements that should be discarded. */
   readonly dropped: ReadonlySet<string>
 }
 
-/**
- * What stands beside the stored statements: the join string's words and the trust stood on last.
- */
+/** The starting points of the chain: the join string and the last adopted trust. */
 export type Told = Pick<Base, 'network' | 'checkpoint' | 'adopted'>
 
 /**
- * Believes what is stored, all at once: whatever order it was written in, the same comes of it.
- * Every signature is verified again. Throws `BOOTSTRAP_MISMATCH` for a first trust that is not this
- * network's or not signed by all its keys (S25), and what `readStatement` throws.
+ * Rebuilds the trust state from stored statements, in any order, verifying every signature again.
+ * Throws `BOOTSTRAP_MISMATCH` if the first trust is another network's or is not signed by all its
+ * keys (S25). Errors from `readStatement` propagate.
  */
-export function restore(told: Told, stored: readonly Stored[]): Restored {
-  const read = stored.map(({ statement, settled }) => ({
-    any: readStatement(told.network, statement),
+export function restore(roots: Told, stored: readonly Stored[]): Restored {
+  const decoded = stored.map(({ statement, settled }): DecodedItem => ({
+    any: readStatement(roots.network, statement),
     entries: statement.entries,
     settled
   }))
-  const trusts = read.filter(({ any }) => any.tag === 'trust')
-  // Whoever is listed in a stored trust may count on another; what counts is judged by the chain.
-  const others = trusts.flatMap(({ any }) => (any.tag === 'trust' ? [any.known] : []))
-  const wide: Believed = { ...settle({ ...told, items: new Map() }), trusts: others }
+  const trusts = decoded.filter(({ any: parsed }) => parsed.tag === 'trust')
+  // Accept signatures by the roots of any stored trust; the chain walk decides which ones count.
+  const storedTrusts = trusts.flatMap(({ any: parsed }) => (parsed.tag === 'trust' ? [parsed.known] : []))
+  const provisional: Believed = { ...settle({ ...roots, items: new Map() }), trusts: storedTrusts }
   const items = new Map(
-    trusts.map((item) => [toHex(item.any.known.id), signed(wide, item)] as const)
+    trusts.map((item) => [toHex(item.any.known.id), verifyItem(provisional, item)] as const)
   )
-  let believed = settle({ ...told, items })
-  checkFirst(believed)
-  // A walk takes 256 steps at most; what is stored is our own and is walked to its end (S20).
-  for (let next = walkOn(believed); next !== null; next = walkOn(believed)) believed = next
-  const rest = read.filter(({ any }) => any.tag !== 'trust')
+  let trustState = settle({ ...roots, items })
+  checkFirstTrust(trustState)
+  // Each walk takes at most 256 steps, so repeat to the end of the stored chain (S20).
+  for (let next = walkOn(trustState); next !== null; next = walkOn(trustState)) trustState = next
+  const rest = decoded.filter(({ any: parsed }) => parsed.tag !== 'trust')
   const all = new Map([
-    ...believed.held,
-    ...rest.map((item) => [toHex(item.any.known.id), signed(believed, item)] as const)
+    ...trustState.held,
+    ...rest.map((item) => [toHex(item.any.known.id), verifyItem(trustState, item)] as const)
   ])
-  const ledger = new Ledger(settle({ ...baseOf(believed), items: all }))
+  const ledger = new Ledger(settle({ ...baseOf(trustState), items: all }))
   const dropped = superfluous(ledger)
   ledger.drop(dropped)
   return { believed: ledger.believed(), dropped }
 }
 
-interface ReadItem {
+interface DecodedItem {
   readonly any: AnyKnown
   readonly entries: Statement['entries']
   readonly settled: boolean
 }
 
-function signed(believed: Believed, { any, entries, settled }: ReadItem): Item {
+function verifyItem(trustState: Believed, { any: parsed, entries, settled }: DecodedItem): Item {
   return {
-    any: withEntries(any, unite(believed, any, { entries, parts: keysWithPart(believed, any) })),
+    any: withEntries(parsed, unite(trustState, parsed, { entries, parts: keysWithPart(trustState, parsed) })),
     settled
   }
 }
@@ -79,17 +77,17 @@ interface Item {
   readonly settled: boolean
 }
 
-function checkFirst({ network, held }: Believed): void {
-  const any = held.get(toHex(network))?.any
-  if (any?.tag !== 'trust') return
-  const missing = keysOf(any.known.body).length - any.known.signers.length
-  if (missing > 0) throw mismatch(network, `lacks ${missing} signatures`)
+function checkFirstTrust({ network, held }: Believed): void {
+  const parsed = held.get(toHex(network))?.any
+  if (parsed?.tag !== 'trust') return
+  const missing = keysOf(parsed.known.body).length - parsed.known.signers.length
+  if (missing > 0) throw mismatchError(network, `lacks ${missing} signatures`)
 }
 
-/** The refusal to start on a first trust that is damaged or another network's (S25). */
-function mismatch(network: Bytes, reason: string): OtaError {
+/** The startup error for a first trust that is damaged or another network's (S25). */
+function mismatchError(network: Bytes, reason: string): OtaError {
   return new OtaError('BOOTSTRAP_MISMATCH', `the stored first trust ${reason}`, {
-    hint: 'remove the stored trusts, or import them again with the network id you were told',
+    hint: 'remove the stored trusts, or import them again with the correct network id',
     facts: { network: toHex(network) }
   })
 }

@@ -1,6 +1,7 @@
+/** Generates a WebAssembly module for the BLAKE2b compression function. */
 import type { Bytes } from '../../base/bytes.ts'
 
-/** The words BLAKE2b starts with (RFC 7693). */
+/** The BLAKE2b initialisation vector (RFC 7693). */
 export const startWords = [
   0x6a09e667f3bcc908n,
   0xbb67ae8584caa73bn,
@@ -12,8 +13,8 @@ export const startWords = [
   0x5be0cd19137e2179n
 ]
 
-/** The words of a block in the order in which each of ten rounds takes them, then again. */
-const orders = [
+/** The message schedule: one permutation per round, repeating after ten. */
+const sigma = [
   '0123456789abcdef',
   'ea489fd61c02b753',
   'b8c052fdae367194',
@@ -27,27 +28,28 @@ const orders = [
 ]
 const rounds = 12
 
-/** Columns, then diagonals, of the sixteen words in work. */
+/** Work vector indices for each mixing step: four columns, then four diagonals. */
 const quarters = ['048c', '159d', '26ae', '37bf', '05af', '16bc', '278d', '349e']
 
-/** Places in its memory: the state so far, and the block that is taken next. */
+/** Byte offsets in linear memory of the hash state, the input block and free space. */
 export const places = { state: 0, block: 64, free: 192 }
 
-/** Numbers of locals: three parameters, the words in work, the words of the block. */
+/** Indices of locals: three parameters, the work vector and the message words. */
 const [length, last, out, work, message] = [0, 1, 2, 3, 19]
 
 type Code = readonly number[]
 
 /**
- * BLAKE2b's compression as a WebAssembly module: `compress(length, last, out)` takes the length so
- * far in bytes, -1 for the last block, else 0, and where in its `memory` the new state goes.
+ * Builds the module, which exports `memory` and `compress(length, last, out)`. `length` is the
+ * number of bytes hashed so far, `last` is -1 for the final block and otherwise 0, and `out` is the
+ * offset at which to write the new state.
  */
 export function blakeModule(): Bytes {
-  const turns = Array.from({ length: rounds }, (_, i) => round(i))
-  const code = [begin(), turns.flat(), end()].flat()
+  const roundCode = Array.from({ length: rounds }, (_, i) => round(i))
+  const code = [prologue(), roundCode.flat(), epilogue()].flat()
   const body = [1, 32, 0x7e, ...code, 0x0b]
   const head = [0, 0x61, 0x73, 0x6d, 1, 0, 0, 0]
-  const names = [[2], nameOf('memory'), [2, 0], nameOf('compress'), [0, 0]].flat()
+  const names = [[2], encodeName('memory'), [2, 0], encodeName('compress'), [0, 0]].flat()
   const sections = [
     section(1, [1, 0x60, 3, 0x7f, 0x7f, 0x7f, 0]),
     section(3, [1, 0]),
@@ -60,44 +62,44 @@ export function blakeModule(): Bytes {
 
 const get = (local: number): Code => [0x20, local]
 const set = (local: number): Code => [0x21, local]
-const keep = (local: number): Code => [0x22, local]
-const word = (value: bigint): Code => [0x42, ...signed(value)]
-const load = (place: number, i: number): Code => [0x41, 0, 0x29, 0, ...unsigned(place + 8 * i)]
+const tee = (local: number): Code => [0x22, local]
+const constant = (value: bigint): Code => [0x42, ...signed(value)]
+const load = (offset: number, i: number): Code => [0x41, 0, 0x29, 0, ...unsigned(offset + 8 * i)]
 const store = (i: number): Code => [0x37, 0, 8 * i]
-const rotate = (by: bigint): Code => [...word(by), 0x8a]
+const rotate = (by: bigint): Code => [...constant(by), 0x8a]
 const [add, xor]: readonly [Code, Code] = [[0x7c], [0x85]]
-const [fromLength, fromSign]: readonly [Code, Code] = [[0xad], [0xac]]
+const [extendUnsigned, extendSigned]: readonly [Code, Code] = [[0xad], [0xac]]
 
-function begin(): Code {
+function prologue(): Code {
   const words = Array.from({ length: 16 }, (_, i) => [load(places.block, i), set(message + i)])
   const first = startWords.map((_, i) => [load(places.state, i), set(work + i)])
-  const second = startWords.map((value, i) => [word(value), mixed(i), set(work + 8 + i)])
+  const second = startWords.map((value, i) => [constant(value), counterAndFlag(i), set(work + 8 + i)])
   return [words, first, second].flat(2).flat()
 }
 
-/** What tells one block from another that has the same words. */
-function mixed(index: number): Code {
-  if (index === 4) return [get(length), fromLength, xor].flat()
-  return index === 6 ? [get(last), fromSign, xor].flat() : []
+/** Mixes the byte counter and the final-block flag into the work vector. */
+function counterAndFlag(index: number): Code {
+  if (index === 4) return [get(length), extendUnsigned, xor].flat()
+  return index === 6 ? [get(last), extendSigned, xor].flat() : []
 }
 
 function round(index: number): Code {
-  const order = Array.from(orders[index % orders.length] ?? '', digit)
+  const order = Array.from(sigma[index % sigma.length] ?? '', digit)
   return quarters.flatMap((quarter, i) => {
     const words = Array.from(quarter, (char) => work + digit(char))
     const [x = 0, y = 0] = order.slice(2 * i)
-    return [...half(words, x, [32n, 24n]), ...half(words, y, [16n, 63n])]
+    return [...halfMix(words, x, [32n, 24n]), ...halfMix(words, y, [16n, 63n])]
   })
 }
 
-function half([a = 0, b = 0, c = 0, d = 0]: Code, at: number, by: readonly [bigint, bigint]): Code {
-  const first = [get(a), get(b), add, get(message + at), add, keep(a)]
-  const second = [get(d), xor, rotate(by[0]), keep(d), get(c), add, keep(c)]
+function halfMix([a = 0, b = 0, c = 0, d = 0]: Code, at: number, by: readonly [bigint, bigint]): Code {
+  const first = [get(a), get(b), add, get(message + at), add, tee(a)]
+  const second = [get(d), xor, rotate(by[0]), tee(d), get(c), add, tee(c)]
   const third = [get(b), xor, rotate(by[1]), set(b)]
   return [first, second, third].flat(2)
 }
 
-function end(): Code {
+function epilogue(): Code {
   return startWords
     .map((_, i) => {
       const mix = [get(work + i), xor, get(work + 8 + i), xor]
@@ -106,7 +108,7 @@ function end(): Code {
     .flat(2)
 }
 
-function nameOf(text: string): Code {
+function encodeName(text: string): Code {
   return [text.length, ...Array.from(text, (char) => char.charCodeAt(0))]
 }
 
@@ -118,7 +120,7 @@ function section(id: number, bytes: Code): Code {
   return [id, ...unsigned(bytes.length), ...bytes]
 }
 
-/** LEB128, as WebAssembly writes its numbers. */
+/** Unsigned LEB128, the integer encoding of WebAssembly. */
 function unsigned(value: number): Code {
   return value < 128 ? [value] : [(value & 127) | 128, ...unsigned(value >>> 7)]
 }

@@ -1,3 +1,5 @@
+/** Types for the parts of sodium-native and z32 that this package uses. */
+
 declare module 'sodium-native' {
   const sodium: {
     readonly crypto_generichash_STATEBYTES: number

@@ -5,35 +5,37 @@ import type { KnownEra, KnownRelease } from '../belief/known.ts'
 import { equalNumbers } from '../belief/order.ts'
 import { isLifted, resumeNumber } from './permission.ts'
 
-const tag = fromText('upswell/authority/1')
+const domainTag = fromText('upswell/authority/1')
 
 /**
- * What a node believes, in 32 bytes: BLAKE2b-256(tag ‖ network ‖ trust ‖ nChannels u8 ‖ per
- * channel, by name bytes: len u8, name, id of the newest admitted release ‖ n u32le ‖ ids of live
- * controls, revokes and eras, ascending). Zeros stand for a trust that is not here. A function of
- * statements and trust alone, never of evidence or clock; nothing pending is in it.
+ * A 32-byte summary of the trust state, computed as BLAKE2b-256 over:
+ * - the domain tag, the network id and the trust id (zeros if there is no trust)
+ * - the channel count (u8) and, per channel by name: length (u8), name, newest release id
+ * - the count (u32le) and the ascending ids of live controls, revokes and eras
+ *
+ * It does not depend on evidence, the clock or pending statements.
  */
-export function authorityDigest(believed: Believed): Bytes {
-  const channels = newestByChannel(believed)
-  const parts: Bytes[] = [tag, believed.network, believed.trust?.id ?? alloc(32)]
+export function authorityDigest(trustState: Believed): Bytes {
+  const channels = newestByChannel(trustState)
+  const parts: Bytes[] = [domainTag, trustState.network, trustState.trust?.id ?? alloc(32)]
   parts.push(Uint8Array.of(channels.length))
   for (const [name, release] of channels) {
     const bytes = fromText(name)
-    parts.push(Uint8Array.of(bytes.byteLength), bytes, headOf(believed, release))
+    parts.push(Uint8Array.of(bytes.byteLength), bytes, channelHeadId(trustState, release))
   }
-  const live = liveIds(believed)
+  const live = liveIds(trustState)
   parts.push(u32(live.length), ...live)
   return hash([concat(parts)])
 }
 
 /** Ids of live controls, revokes and eras, ascending. */
-export function liveIds(believed: Believed): readonly Bytes[] {
-  const controls = believed.controls.filter((control) => isLiveControl(believed, control))
-  const eras = believed.eras.filter((era) => isNewestEra(believed, era))
-  return [...controls, ...eras, ...believed.revokes].map(({ id }) => id).toSorted(compare)
+export function liveIds(trustState: Believed): readonly Bytes[] {
+  const controls = trustState.controls.filter((control) => isLiveControl(trustState, control))
+  const eras = trustState.eras.filter((era) => isNewestEra(trustState, era))
+  return [...controls, ...eras, ...trustState.revokes].map(({ id }) => id).toSorted(compare)
 }
 
-/** The newest admitted release of each channel, by the bytes of the channels' names. */
+/** The newest admitted release of each channel, sorted by channel name. */
 function newestByChannel({ releases }: Believed): readonly [string, KnownRelease][] {
   const newest = new Map<string, KnownRelease>()
   for (const release of releases) {
@@ -42,31 +44,31 @@ function newestByChannel({ releases }: Believed): readonly [string, KnownRelease
   return [...newest].toSorted(([a], [b]) => (a < b ? -1 : 1))
 }
 
-/** Several of one number: the hash of the two lowest ids takes the place of the id (S42). */
-function headOf(believed: Believed, release: KnownRelease): Bytes {
-  const ids = [release, ...equalNumbers(believed, release)].map(({ id }) => id).toSorted(compare)
+/** The release id or, if several share its number, the hash of the two lowest ids (S42). */
+function channelHeadId(trustState: Believed, release: KnownRelease): Bytes {
+  const ids = [release, ...equalNumbers(trustState, release)].map(({ id }) => id).toSorted(compare)
   const [first, second] = ids
   return first === undefined || second === undefined ? release.id : hash([first, second])
 }
 
-/** Whether a control in force is told in the digest. */
+/** Whether an admitted control is included in the digest. */
 export function isLiveControl(
-  believed: Believed,
+  trustState: Believed,
   { id, body }: Believed['controls'][number]
 ): boolean {
   const { action, release, resume } = body
-  if (action === 'pause' || action === 'abort') return !isLifted(believed, id)
-  const held = believed.held.get(toHex(release))
-  const isKept = held?.standing.tag === 'admitted' || held?.standing.tag === 'kept'
+  if (action === 'pause' || action === 'abort') return !isLifted(trustState, id)
+  const entry = trustState.held.get(toHex(release))
+  const isKept = entry?.standing.tag === 'admitted' || entry?.standing.tag === 'kept'
   if (action === 'resume') return isKept
-  if (resume !== resumeNumber(believed, release) || held?.any.tag !== 'release') return false
-  const { channel } = held.any.known.body
-  const head = believed.releases.find((known) => known.body.channel === channel)
+  if (resume !== resumeNumber(trustState, release) || entry?.any.tag !== 'release') return false
+  const { channel } = entry.any.known.body
+  const head = trustState.releases.find((known) => known.body.channel === channel)
   if (head === undefined) return false
-  return [head, ...equalNumbers(believed, head)].some((known) => compare(known.id, release) === 0)
+  return [head, ...equalNumbers(trustState, head)].some((known) => compare(known.id, release) === 0)
 }
 
-/** Whether no other of its name has a higher number. */
+/** Whether no era of the same name has a higher sequence number. */
 export function isNewestEra({ eras }: Believed, era: KnownEra): boolean {
   return !eras.some(({ body }) => body.name === era.body.name && body.seq > era.body.seq)
 }

@@ -8,14 +8,14 @@ import { membersOf } from '../belief/quorum.ts'
 import { namedTrust } from '../belief/settle.ts'
 import { checkProof, proofPath } from '../draw.ts'
 
-/** One drawer's share in the seed: her value, and the way from it to the root in the trust. */
+/** One drawer's contribution to the seed, with its Merkle path to the root in the trust. */
 export interface NamedDraw {
   readonly label: string
   readonly key: Bytes
   readonly value: Bytes
-  /** Place of the value in her anchor, 0 to 4 095. */
+  /** Index of the value in the anchor, 0 to 4095. */
   readonly index: number
-  /** The twelve siblings on the way up, lowest first. */
+  /** The twelve sibling hashes, lowest first. */
   readonly path: readonly Bytes[]
   readonly root: Bytes
 }
@@ -26,16 +26,18 @@ export interface DrawProof {
 }
 
 /**
- * All that anyone needs to check the order of a release afterwards: leaf = H("draw-leaf", key,
- * index, value), node by node with `path` up to `root`, the seed over release id and values. Null
- * where no drawer is named: the seed is then H(release id) alone, and the drafter could steer it
- * (S59). Throws `DRAW_INCOMPLETE` for a release that lacks a value; an admitted one never does.
+ * Collects the data needed to audit a release's rollout order: each leaf H("draw-leaf", key, index,
+ * value) hashes along `path` to `root`, and the seed covers the release id and the values.
+ *
+ * Returns null if there are no drawers; the seed then depends on the release id alone, which its
+ * author can influence (S59). Throws `DRAW_INCOMPLETE` if a value is missing, which cannot happen
+ * for an admitted release.
  */
-export function drawProof(believed: Believed, release: KnownRelease): DrawProof | null {
+export function drawProof(trustState: Believed, release: KnownRelease): DrawProof | null {
   const { body } = release
   if (body.drawers.length === 0) return null
   const seed = releaseSeed(release)
-  const trust = namedTrust(believed, body.head.trustId)?.body ?? null
+  const trust = namedTrust(trustState, body.head.trustId)?.body ?? null
   const named = body.drawers.map((key): NamedDraw => {
     const claim = trust && claimOf(body, key, trust)
     const proof = proofOf(release, key)
@@ -43,8 +45,8 @@ export function drawProof(believed: Believed, release: KnownRelease): DrawProof 
     if (trust === null || claim === null || !proof || !value) {
       throw new OtaError('DRAW_INCOMPLETE', 'a named draw value is missing')
     }
-    const member = membersOf(trust, 'draw').find((one) => equal(one.key, key))
-    assert(member !== undefined, 'who has a claim has the role')
+    const member = membersOf(trust, 'draw').find((drawer) => equal(drawer.key, key))
+    assert(member !== undefined, 'a key with a draw claim has the draw role')
     const index = claim.drawNumber - claim.first
     return { label: member.label, key, value, index, path: proofPath(proof), root: claim.root }
   })

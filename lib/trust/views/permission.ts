@@ -1,3 +1,6 @@
+/**
+ * Queries on whether a release may be installed: its quorum, pauses, aborts, floors and resumes.
+ */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Believed } from '../belief/believed.ts'
 import type { Floor } from '../../records/authority/head.ts'
@@ -9,13 +12,13 @@ import { namedTrust } from '../belief/settle.ts'
 export interface Permission {
   readonly have: number
   readonly need: number
-  /** Labels of those who count, in the order of the trust. */
+  /** Labels of the valid signers, in the trust's order. */
   readonly signers: readonly string[]
 }
 
 /**
- * design 1: permission is judged now, under the *current* trust, each key once; callers ask again
- * just before they install (S6, S19). 0 of 1 where no trust is here.
+ * Counts a release's signers under the current trust. Callers check again just before installing
+ * (S6, S19). Returns 0 of 1 if there is no trust.
  */
 export function permission(
   { trust }: Believed,
@@ -30,25 +33,25 @@ export function permission(
 export interface Refusals {
   readonly paused: readonly Bytes[]
   readonly aborted: readonly Bytes[]
-  /** The floor it lies below: who set it, and the release it names. */
+  /** The floor that blocks it: the statement that set the floor, and the minimum release. */
   readonly floor: { readonly by: Bytes; readonly release: Bytes } | null
 }
 
 /**
- * design 1: refusal was counted under the trust it names and stays until a current quorum lifts it
- * by id (S65). It touches only releases that name that trust or an older one (S92); of a release
- * not held, every one that names it.
+ * A refusal counts under the trust it references and lasts until a current quorum lifts it by id
+ * (S65). It applies only to releases that reference that trust or an older one (S92). If the
+ * release is not held, every refusal that names it applies.
  */
-export function refusals(believed: Believed, releaseId: Bytes): Refusals {
-  const held = believed.held.get(toHex(releaseId))?.any
-  const release = held?.tag === 'release' ? held.known : null
-  const named = standing(believed).filter(
-    ({ body }) => equal(body.release, releaseId) && touches(body.head.trustVersion, release)
+export function refusals(trustState: Believed, releaseId: Bytes): Refusals {
+  const statement = trustState.held.get(toHex(releaseId))?.any
+  const release = statement?.tag === 'release' ? statement.known : null
+  const applicable = activeRefusals(trustState).filter(
+    ({ body }) => equal(body.release, releaseId) && appliesTo(body.head.trustVersion, release)
   )
   return {
-    paused: named.filter(({ body }) => body.action === 'pause').map(({ id }) => id),
-    aborted: named.filter(({ body }) => body.action === 'abort').map(({ id }) => id),
-    floor: release === null ? null : floorAbove(believed, release)
+    paused: applicable.filter(({ body }) => body.action === 'pause').map(({ id }) => id),
+    aborted: applicable.filter(({ body }) => body.action === 'abort').map(({ id }) => id),
+    floor: release === null ? null : floorAbove(trustState, release)
   }
 }
 
@@ -60,45 +63,42 @@ interface FloorInForce {
 }
 
 /** Floors of a channel that name a release held here, highest first. */
-function floors(believed: Believed, channel: string): readonly FloorInForce[] {
+function floors(trustState: Believed, channel: string): readonly FloorInForce[] {
   const found: FloorInForce[] = []
   const add = (by: Bytes, trustVersion: number, release: KnownRelease | null): void => {
     if (release?.body.channel === channel) found.push({ by, trustVersion, release })
   }
-  for (const { id, body } of standing(believed)) {
-    add(id, body.head.trustVersion, target(believed, body.floor, body.release))
+  for (const { id, body } of activeRefusals(trustState)) {
+    add(id, body.head.trustVersion, floorRelease(trustState, body.floor, body.release))
   }
-  for (const { any } of believed.held.values()) {
-    if (any.tag !== 'release' || !setsFloor(believed, any.known)) continue
-    const { id, body } = any.known
-    add(id, body.head.trustVersion, target(believed, body.floor, id))
+  for (const { any: parsed } of trustState.held.values()) {
+    if (parsed.tag !== 'release' || !setsFloor(trustState, parsed.known)) continue
+    const { id, body } = parsed.known
+    add(id, body.head.trustVersion, floorRelease(trustState, body.floor, id))
   }
   return found.toSorted(
     (a, b) => compareOrder(b.release.body, a.release.body) || compare(a.by, b.by)
   )
 }
 
-/**
- * The resume number of a release: how often its rollout was resumed, 0 at first. It only rises
- * (S65).
- */
-export function resumeNumber(believed: Believed, releaseId: Bytes): number {
-  const numbers = resumesOf(believed, releaseId).map(({ body }) => body.resume)
+/** How often a release's rollout has been resumed. Starts at 0 and never decreases (S65). */
+export function resumeNumber(trustState: Believed, releaseId: Bytes): number {
+  const numbers = resumesOf(trustState, releaseId).map(({ body }) => body.resume)
   return Math.max(0, ...numbers)
 }
 
-/** Reporting keys that no longer count under the number in force; lists of equal numbers unite. */
-export function excludedKeys(believed: Believed, releaseId: Bytes): readonly Bytes[] {
-  const number = resumeNumber(believed, releaseId)
-  const resumes = resumesOf(believed, releaseId).filter(({ body }) => body.resume === number)
+/** Node keys excluded by any resume that has the current resume number. */
+export function excludedKeys(trustState: Believed, releaseId: Bytes): readonly Bytes[] {
+  const number = resumeNumber(trustState, releaseId)
+  const resumes = resumesOf(trustState, releaseId).filter(({ body }) => body.resume === number)
   const keys = new Map(resumes.flatMap(({ body }) => body.exclude.map((key) => [toHex(key), key])))
   return [...keys.values()]
 }
 
-/** The furthest stage a quorum has widened to under the number in force, or null. */
-export function widenedTo(believed: Believed, releaseId: Bytes): number | null {
-  const number = resumeNumber(believed, releaseId)
-  const stages = believed.controls
+/** The highest stage a quorum has widened to under the current resume number, or null. */
+export function widenedTo(trustState: Believed, releaseId: Bytes): number | null {
+  const number = resumeNumber(trustState, releaseId)
+  const stages = trustState.controls
     .filter(({ body }) => body.action === 'widen' && equal(body.release, releaseId))
     .filter(({ body }) => body.resume === number)
     .map(({ body }) => body.stage)
@@ -106,8 +106,8 @@ export function widenedTo(believed: Believed, releaseId: Bytes): number | null {
 }
 
 /** Whether a resume has lifted this statement: a control, a floor, a brake, a dispute. */
-export function isLifted(believed: Believed, id: Bytes): boolean {
-  return believed.lifted.has(toHex(id))
+export function isLifted(trustState: Believed, id: Bytes): boolean {
+  return trustState.lifted.has(toHex(id))
 }
 
 function resumesOf({ controls }: Believed, releaseId: Bytes): readonly KnownControl[] {
@@ -115,40 +115,40 @@ function resumesOf({ controls }: Believed, releaseId: Bytes): readonly KnownCont
 }
 
 /** Pauses and aborts that no resume has lifted. */
-function standing(believed: Believed): readonly KnownControl[] {
-  return believed.controls.filter(
+function activeRefusals(trustState: Believed): readonly KnownControl[] {
+  return trustState.controls.filter(
     ({ id, body }) =>
-      (body.action === 'pause' || body.action === 'abort') && !isLifted(believed, id)
+      (body.action === 'pause' || body.action === 'abort') && !isLifted(trustState, id)
   )
 }
 
-function touches(trustVersion: number, release: Pick<KnownRelease, 'body'> | null): boolean {
+function appliesTo(trustVersion: number, release: Pick<KnownRelease, 'body'> | null): boolean {
   return release === null || release.body.head.trustVersion <= trustVersion
 }
 
-function floorAbove(believed: Believed, release: KnownRelease): Refusals['floor'] {
-  const above = floors(believed, release.body.channel).find(
+function floorAbove(trustState: Believed, release: KnownRelease): Refusals['floor'] {
+  const above = floors(trustState, release.body.channel).find(
     (floor) =>
-      touches(floor.trustVersion, release) && compareOrder(release.body, floor.release.body) < 0
+      appliesTo(floor.trustVersion, release) && compareOrder(release.body, floor.release.body) < 0
   )
   return above === undefined ? null : { by: above.by, release: above.release.id }
 }
 
-/** The floor of a release is a refusal: counted under the trust it names, until lifted by id. */
-function setsFloor(believed: Believed, { id, body, signers }: KnownRelease): boolean {
-  if (body.floor.tag === 'none' || isLifted(believed, id)) return false
-  const standingNow = believed.held.get(toHex(id))?.standing.tag
-  if (standingNow === 'admitted') return true
-  const named = namedTrust(believed, body.head.trustId)
+/** A release's floor is a refusal: it counts under the referenced trust until lifted by id. */
+function setsFloor(trustState: Believed, { id, body, signers }: KnownRelease): boolean {
+  if (body.floor.tag === 'none' || isLifted(trustState, id)) return false
+  const currentStatus = trustState.held.get(toHex(id))?.standing.tag
+  if (currentStatus === 'admitted') return true
+  const named = namedTrust(trustState, body.head.trustId)
   return (
-    standingNow === 'pending' &&
+    currentStatus === 'pending' &&
     named !== null &&
     isMet(countSigners(named.body, 'release', { signers }))
   )
 }
 
-function target(believed: Believed, floor: Floor, self: Bytes): KnownRelease | null {
+function floorRelease(trustState: Believed, floor: Floor, self: Bytes): KnownRelease | null {
   if (floor.tag === 'none') return null
-  const any = believed.held.get(toHex(floor.tag === 'self' ? self : floor.id))?.any
-  return any?.tag === 'release' ? any.known : null
+  const parsed = trustState.held.get(toHex(floor.tag === 'self' ? self : floor.id))?.any
+  return parsed?.tag === 'release' ? parsed.known : null
 }

@@ -3,17 +3,17 @@ import type { Known } from '../belief/known.ts'
 import { countSigners, isMet } from '../belief/quorum.ts'
 
 /**
- * The newest date that a *current* quorum signed, in unix ms; 0 without a trust. The machine's
- * clock is raised to it, so refusals that only keys of an older trust signed do not count: keys
- * retired and stolen could date them at will (S47, S92).
+ * The latest date signed by a current quorum, in unix ms, or 0 without a trust. It is a lower bound
+ * for the node's clock, so refusals signed only under an older trust are ignored: stolen retired
+ * keys could give them any date (S47, S92).
  */
-export function signedDateMs(believed: Believed): number {
-  const { trust, releases, controls, eras } = believed
+export function signedDateMs(trustState: Believed): number {
+  const { trust, releases, controls, eras } = trustState
   if (trust === null) return 0
   let newestMs = trust.body.issuedMs
-  const look = (known: Known<unknown>, issuedMs: number): void => {
+  const consider = (known: Known<unknown>, issuedMs: number): void => {
     if (isMet(countSigners(trust.body, 'release', known))) newestMs = Math.max(newestMs, issuedMs)
   }
-  for (const known of [...releases, ...controls, ...eras]) look(known, known.body.head.issuedMs)
+  for (const known of [...releases, ...controls, ...eras]) consider(known, known.body.head.issuedMs)
   return newestMs
 }
