@@ -275,7 +275,7 @@ test('S93 a node never goes below or beside the checkpoint it was given', async 
   await stored.take(forged)
   await t.exception(
     bareNode(network, { checkpoint, disk: stored.disk.fork() }),
-    /the stored trust 2 is another one/
+    /stored trust 2 has a different id/
   )
 })
 

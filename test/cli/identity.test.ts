@@ -99,7 +99,7 @@ test('a slot that the invite does not have is a misuse, and nothing is kept of i
     } catch (error) {
       if (!isOtaError(error, 'USAGE')) throw error
       t.is(error.message, `slot ${slot} is outside the invite, which has 20`)
-      t.is(error.hint, 'take one from 0 to 19')
+      t.is(error.hint, 'choose a slot from 0 to 19')
     }
     t.absent(disk.files().includes(`${folder}/membership`))
     const { membership } = await identity({ disk, invite: inviteOf(20), slot: 3 })

@@ -91,7 +91,7 @@ test('a slot the invite does not have is refused before anything is written', as
   const said = await node(['join', await inviteAt(t), '--slot', '20', '--home', home, '--json'])
   t.is(said.exit, 2)
   t.is(said.final?.message, 'slot 20 is outside the invite, which has 20')
-  t.is(said.final?.hint, 'take one from 0 to 19')
+  t.is(said.final?.hint, 'choose a slot from 0 to 19')
   t.alike(await readdir(home), [])
 })
 
@@ -105,7 +105,7 @@ test('an invite that is over, changed, or no invite at all is refused by code', 
     '--json'
   ])
   t.alike([over.exit, over.final?.code], [16, 'NOT_ELIGIBLE'])
-  t.is(over.final?.message, 'the invite is over')
+  t.is(over.final?.message, 'the invite has expired')
   t.ok(over.final?.hint?.includes('ota-publish invite'))
   const strange = await node([
     'join',
