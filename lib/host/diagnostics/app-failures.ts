@@ -38,10 +38,10 @@ export class AppFailures {
     } else if (event.what === 'watchdog') {
       this.#record(event.slot, { release, message: 'missed its watchdog deadline' })
     } else if (event.what === 'exited') {
-      const { slot, code: exitCode, signal, oom, output } = event
+      const { code: exitCode, signal, oom, output } = event
       const how = signal === null ? `exited with code ${exitCode}` : `was killed by ${signal}`
       const message = oom || running.appetite?.isFull ? `${how} (out of memory)` : how
-      this.#record(slot, { release, message, exitCode, signal, output })
+      this.#record(null, { release, message, exitCode, signal, output })
     }
   }
 
@@ -60,16 +60,17 @@ export class AppFailures {
     this.#record(slot, { release: spec.release, message, probe })
   }
 
-  #record(slot: SlotName, failure: Omit<FailureInput, 'source'>): void {
+  /** `slot` is null after an exit: the event has all that the launcher knows. */
+  #record(slot: SlotName | null, failure: Omit<FailureInput, 'source'>): void {
     const record = (output: string): void =>
       this.#deps.failures?.record({ ...failure, source: 'app', output })
     if (failure.output === undefined) this.#lastOutput(slot).then(record).catch(inBackground)
     else record(failure.output)
   }
 
-  async #lastOutput(slot: SlotName): Promise<string> {
+  async #lastOutput(slot: SlotName | null): Promise<string> {
     try {
-      const output = (await this.#deps.client.view()).slots[slot]?.output
+      const output = slot === null ? undefined : (await this.#deps.client.view()).slots[slot]?.output
       if (output !== undefined) return output
       // An older launcher has only the log that both versions share.
       const path = join(this.#deps.home.path, 'log', 'app.log')
