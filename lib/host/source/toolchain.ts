@@ -37,11 +37,15 @@ export async function checkToolchain(
   { toolchain }: Recipe,
   base: Omit<Work, 'argv'>
 ): Promise<void> {
+  // The recipe's timeout is for its steps: a short one must not cut off a version query.
+  const { limits } = base
+  const timeMs = Math.max(limits?.timeMs ?? 0, 30_000)
+  const query = limits === undefined ? base : { ...base, limits: { ...limits, timeMs } }
   for (const [name, version] of toolchain) {
     // most programs know the first, some only the second
     const asked = [
-      await work(shop, { ...base, argv: [name, '--version'] }),
-      await work(shop, { ...base, argv: [name, 'version'] })
+      await work(shop, { ...query, argv: [name, '--version'] }),
+      await work(shop, { ...query, argv: [name, 'version'] })
     ]
     const [first] = asked
     if (first?.exit === 127) {
