@@ -1,6 +1,5 @@
 import { unreachable } from '../base/assert.ts'
 import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
-import type { Pointer } from '../records/pointer.ts'
 import { isAgain } from './edges/op.ts'
 import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './reasons.ts'
@@ -138,15 +137,6 @@ export function compactLines(state: State): readonly JournalDraft[] {
   const kept = { lastOp, pointer, lastGood, gcAt, held, handover, level, prevLevel, restarts }
   const base: JournalDraft = { tag: 'base', ...kept }
   return [base, ...quarantine, edgeLine(state, 0)]
-}
-
-/** The pointer a journal remembers, newest proposal first; for a `current` that cannot be read. */
-export function pointerIn(lines: readonly JournalDraft[]): Pointer | null {
-  for (const line of lines.toReversed()) {
-    if (line.tag === 'edge' && line.next !== null) return line.next
-    if (line.tag === 'base' && line.pointer !== null) return line.pointer
-  }
-  return null
 }
 
 function opOf(line: EdgeLine): Op | null {

@@ -1,7 +1,8 @@
 import type { JournalDraft } from '../records/journal-line.ts'
 import type { Pointer } from '../records/pointer.ts'
 import { empty, takeBack } from './edges/back.ts'
-import { applyLine, emptyState, pointerIn } from './fold.ts'
+import { journalPointers } from './choose-pointer.ts'
+import { applyLine, compactLines, emptyState } from './fold.ts'
 import { bothSpeak, serveAgain } from './edges/handover.ts'
 import { isAgain, isBefore, rehearsalsMax } from './edges/op.ts'
 import { tellAgain, tellOnTrial } from './edges/told.ts'
@@ -13,8 +14,10 @@ import { isUp, other, Turn, type Step } from './edges/turn.ts'
 export interface Found {
   readonly lines: readonly JournalDraft[]
   readonly fault: State['fault']
-  /** Content of `current`: null if there is none, `damaged` if it cannot be read. */
-  readonly pointer: Pointer | null | 'damaged'
+  /** The result of `choosePointer`; null if nothing is installed. */
+  readonly pointer: Pointer | null
+  /** The highest op that created a generation on disk. */
+  readonly lastStateOp?: number
   /** Slots that the launcher holds now; both null after the machine or the launcher restarted. */
   readonly slots: State['slots']
   readonly routed: SlotName | null
@@ -30,17 +33,31 @@ export interface Found {
  * signature stands between it and the app.
  */
 export function recover(found: Found, nowMs: number): Step {
-  const folded = found.lines.reduce(applyLine, emptyState)
-  const { parked = [], fault } = found
-  const turn = new Turn({ ...folded, fault, parked, ...processes(found) }, nowMs)
-  const pointer = found.pointer === 'damaged' ? pointerIn(found.lines) : found.pointer
-  turn.set({ pointer, live: againSlot(folded.op, pointer) ?? liveSlot(found, pointer) })
-  if (found.pointer === 'damaged' && pointer !== null) turn.flip(pointer)
+  const { parked = [], fault, pointer } = found
+  const turn = new Turn(found.lines.reduce(applyLine, emptyState), nowMs)
+  if (fault === null) resetStaleJournal(turn, found)
+  const live = againSlot(turn.state.op, pointer) ?? liveSlot(found, pointer)
+  turn.set({ fault, parked, ...processes(found), pointer, live })
   if (fault !== null) turn.set({ op: null, undo: null })
   const { op } = turn.state
   if (op !== null) recoverOp(turn, op, found.alive)
   keepRunning(turn)
   return turn.result(false)
+}
+
+/**
+ * A lost or outdated journal must not resume an op that is over, run its clean-up timer, or reuse
+ * an op number: generations are discarded by that number.
+ */
+function resetStaleJournal(turn: Turn, { lines, pointer, lastStateOp = 0 }: Found): void {
+  const { state } = turn
+  const { confirmed, proposed } = journalPointers(lines)
+  const lastOp = Math.max(state.lastOp, pointer?.op ?? 0, lastStateOp)
+  const lastSeq = (proposed ?? confirmed)?.seq ?? 0
+  const isBehind =
+    pointer === null ? confirmed !== null : pointer.op === state.op?.op && pointer.seq > lastSeq
+  if (!isBehind && lastOp === state.lastOp) return
+  turn.lines(compactLines({ ...state, pointer, lastOp, op: null, undo: null, gcAt: null }))
 }
 
 function processes({ slots, routed }: Found): Pick<State, 'slots' | 'routed'> {

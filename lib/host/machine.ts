@@ -21,7 +21,7 @@ import type { LauncherEvent, LauncherView } from './launcher/config.ts'
 import { applyOwnership } from './files/ownership.ts'
 import { startedAt } from './launcher/pids.ts'
 import { takeLock } from './files/lock.ts'
-import { findPointer } from './files/pointer.ts'
+import { restorePointer } from './files/pointer.ts'
 import { Outbox } from './outbox.ts'
 import { FilePerformer, type ReleaseFacts } from './performer.ts'
 import { lacksMemory, residentBytes } from './app/room.ts'
@@ -241,14 +241,13 @@ export class Machine extends Life {
     this.#processes = this.own(processes)
     this.#beside = this.own(this.#makeBeside())
     await processes.adopt(view)
-    const pointer = await findPointer(this.#disk, this.#log, this.home.path, journal.lines)
-    const found = pointer.found === 'damaged' ? null : pointer.found
+    const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
+    const found = restored.pointer
     const named = [found?.release, found?.prev?.release].filter((name) => name !== undefined)
     this.#recovered = recover(
       {
         lines: journal.lines,
-        fault: pointer.fault ?? journal.fault,
-        pointer: pointer.found,
+        ...restored,
         slots: { a: foundSlot(view.slots.a), b: foundSlot(view.slots.b) },
         routed: view.routed,
         alive: view.daemonStarts > 1,

@@ -227,7 +227,7 @@ export class FilePerformer {
       return { tag: 'prepared', op, plan: { ...plan, restarts } }
     }
     const { schema, class: kind } = ota.state
-    const fresh = await this.#home.gens.fresh({ schema, class: kind, from: null, op })
+    const fresh = await this.#home.gens.forFirstInstall({ schema, class: kind, from: null, op })
     return { tag: 'prepared', op, plan: { ...plan, gen: fresh } }
   }
 

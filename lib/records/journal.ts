@@ -47,6 +47,13 @@ export function decodeJournal(bytes: Bytes): Journal {
   return { lines, goodBytes, torn, fault: null }
 }
 
+/** Every line with a valid checksum, including those after a damaged one. */
+export function intactLines(bytes: Bytes): readonly JournalLine[] {
+  return [...rawLines(bytes)]
+    .map(({ start, end }) => readLine(bytes.subarray(start, end)))
+    .filter((line) => line !== null && line !== 'newer')
+}
+
 /** Borders of the lines, each with its line feed; the last one may lack it. */
 function* rawLines(bytes: Bytes): Generator<{ start: number; end: number }> {
   const lineFeed = 10

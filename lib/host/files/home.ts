@@ -191,7 +191,7 @@ export class Home {
       if (!stays) await this.#disk.remove(join(this.path, 'tmp', name))
     }
     await this.#disk.remove(join(this.path, 'current.tmp'))
-    await this.gens.sweep()
+    await this.gens.sweep(await this.pointer())
   }
 
   /** Removes every version but those named, and the state that only those had. */
@@ -203,7 +203,7 @@ export class Home {
       }
     }
     const pointer = await this.pointer()
-    if (pointer === null) return
+    if (pointer?.phase !== 'committed') return
     const { gen, prev } = pointer
     const isKept = prev !== null && keep.includes(prev.release)
     await this.gens.gc(isKept ? [gen, prev.gen] : [gen])

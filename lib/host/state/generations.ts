@@ -1,7 +1,8 @@
 import { dirname, join } from 'node:path'
 import { fromText, toText } from '../../base/bytes.ts'
-import { isOtaError } from '../../base/errors.ts'
+import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
+import { genNumber } from '../../cutover/choose-pointer.ts'
 import type { Pointer } from '../../records/pointer.ts'
 import { checkWay, giveFolder } from '../rights/folders.ts'
 import type { AppUser } from '../rights/user.ts'
@@ -50,6 +51,46 @@ export class Generations {
     return (await this.#readable(gen))?.digest ?? null
   }
 
+  /** The generation that `live` links to; null if the link or its target is missing. */
+  async live(): Promise<string | null> {
+    const path = join(this.folder, 'live')
+    if ((await this.#disk.stat(path))?.type !== 'link') return null
+    const gen = await this.#disk.readLink(path)
+    return isGen(gen) && (await this.#exists(gen)) ? gen : null
+  }
+
+  /** The newest generation that is complete, not empty and not rolled back from. */
+  async newestWithData(): Promise<string | null> {
+    const gens = (await this.#disk.list(this.folder)).filter(isGen)
+    for (const gen of gens.toSorted((a, b) => genNumber(b) - genNumber(a))) {
+      const { sealed, rejected } = (await this.#readable(gen)) ?? unnoted(gen)
+      if (sealed && !rejected && (await this.#disk.list(this.path(gen))).length > 0) return gen
+    }
+    return null
+  }
+
+  /** The highest op that created a generation. */
+  async lastOp(): Promise<number> {
+    return Math.max(0, ...(await this.#noted()).map(({ meta }) => meta.op))
+  }
+
+  /**
+   * The generation for an install without a pointer: the data the app last used, else an empty one.
+   * Throws `NOT_ELIGIBLE` if that data would need a migration, which takes the previous release.
+   */
+  async forFirstInstall(draft: GenDraft): Promise<string> {
+    const gen = await this.live()
+    if (gen === null) return await this.fresh(draft)
+    const meta = (await this.#readable(gen)) ?? unnoted(gen)
+    const isMigrated = meta.class === 'snapshot' || draft.class === 'snapshot'
+    if (meta.schema === draft.schema || !isMigrated) return gen
+    throw new OtaError(
+      'NOT_ELIGIBLE',
+      `"${this.path(gen)}" holds app data of schema ${meta.schema}, the release needs schema ` +
+        `${draft.schema}: restore "current" or "journal", or move "${this.folder}" away to start empty`
+    )
+  }
+
   /** An empty one of a number that was never used; told again for one op, the one it made. */
   async fresh(draft: GenDraft): Promise<string> {
     const made = await this.#emptyOf(draft)
@@ -84,7 +125,7 @@ export class Generations {
     await this.#change(gen, { rejected: true })
   }
 
-  /** The symlink `live`, for programs that insist on one path; never read by us. */
+  /** The symlink `live`, for programs that insist on one path, and for recovery. */
   async showLive(gen: string): Promise<void> {
     const path = join(this.folder, 'live')
     const found = await this.#disk.stat(path)
@@ -95,34 +136,57 @@ export class Generations {
     await this.#disk.syncFolder(this.folder)
   }
 
-  /** Removes what an op made out of another generation and nobody came to use. */
+  /** Removes the unused output of an op: incomplete, or a copy of the data that is still in use. */
   async discard(op: number, pointer: Pointer | null): Promise<void> {
-    const used = [pointer?.gen, pointer?.prev?.gen]
+    const used = await this.#used(pointer)
     for (const { gen, meta } of await this.#noted()) {
-      // one that began empty may be in the hands of a version that is just being ended
-      const isMine = meta.op === op && (meta.from !== null || !meta.sealed)
-      if (isMine && !meta.rejected && !used.includes(gen)) await this.#remove(gen)
+      if (meta.op !== op || meta.rejected || used.includes(gen)) continue
+      const isCopy = meta.from === pointer?.gen && (await this.#exists(meta.from))
+      if (isCopy || !meta.sealed) await this.#remove(gen)
     }
   }
 
   /** Removes what was never sealed: left by a crash. */
-  async sweep(): Promise<void> {
+  async sweep(pointer: Pointer | null = null): Promise<void> {
+    const used = await this.#used(pointer)
     for (const { gen, meta } of await this.#noted()) {
-      if (!meta.sealed && !meta.rejected) await this.#remove(gen)
+      if (!meta.sealed && !meta.rejected && !used.includes(gen)) await this.#remove(gen)
     }
     await this.#disk.remove(join(this.folder, 'live.tmp'))
   }
 
-  /** Removes what none of `keep` is and no rejected one; what has no note stays. */
-  async gc(keep: readonly string[]): Promise<void> {
-    for (const { gen, meta } of await this.#noted()) {
-      if (!meta.rejected && !keep.includes(gen)) await this.#remove(gen)
+  /** Removes the generations that `current` replaced, except those in `keep`. */
+  async gc([current, ...keep]: readonly [current: string, ...keep: string[]]): Promise<void> {
+    if (!(await this.#exists(current))) return
+    const live = await this.live()
+    // Oldest first, so that a crash does not cut the chain of records that leads to the rest.
+    for (const gen of (await this.#replacedBy(current)).toReversed()) {
+      if (gen !== live && !keep.includes(gen)) await this.#remove(gen)
     }
   }
 
   /** What was written to and is kept for the operator. */
   async rejected(): Promise<readonly string[]> {
     return (await this.#noted()).flatMap(({ gen, meta }) => (meta.rejected ? [gen] : []))
+  }
+
+  /** The generations recorded as migrated into `gen`, directly or in steps, newest first. */
+  async #replacedBy(gen: string): Promise<readonly string[]> {
+    const meta = await this.#readable(gen)
+    if (meta === null || !meta.sealed || meta.from === null) return []
+    const source = await this.#readable(meta.from)
+    if (source === null || genNumber(meta.from) >= genNumber(gen)) return []
+    const older = await this.#replacedBy(meta.from)
+    // A downward migration can drop data, so its source is kept even if it was not marked.
+    return source.rejected || source.schema > meta.schema ? older : [meta.from, ...older]
+  }
+
+  async #used(pointer: Pointer | null): Promise<readonly string[]> {
+    return [pointer?.gen, pointer?.prev?.gen, await this.live()].filter(isGen)
+  }
+
+  async #exists(gen: string): Promise<boolean> {
+    return (await this.#disk.stat(this.path(gen)))?.type === 'folder'
   }
 
   async #noted(): Promise<readonly { readonly gen: string; readonly meta: GenMeta }[]> {
@@ -149,7 +213,7 @@ export class Generations {
   async #emptyOf(draft: GenDraft): Promise<string | null> {
     for (const { gen, meta } of await this.#noted()) {
       const isSame = meta.op === draft.op && meta.schema === draft.schema && meta.from === null
-      const isThere = (await this.#disk.stat(this.path(gen)))?.type === 'folder'
+      const isThere = await this.#exists(gen)
       if (draft.from === null && isSame && meta.sealed && !meta.rejected && isThere) return gen
     }
     return null

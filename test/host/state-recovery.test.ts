@@ -1,0 +1,147 @@
+import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
+import { join } from 'node:path'
+import test, { type TestContext } from 'brittle'
+import { blankOp } from '../../lib/cutover/edges/op.ts'
+import { edgeLine, emptyState } from '../../lib/cutover/fold.ts'
+import { recover } from '../../lib/cutover/recover.ts'
+import type { OpState, State } from '../../lib/cutover/state.ts'
+import { realDisk } from '../../lib/host/disk.ts'
+import { JournalFile } from '../../lib/host/files/journal-file.ts'
+import { restorePointer } from '../../lib/host/files/pointer.ts'
+import type { JournalDraft } from '../../lib/records/journal-line.ts'
+import { encodeJournalLine } from '../../lib/records/journal.ts'
+import { encodePointer, type Pointer } from '../../lib/records/pointer.ts'
+import { Lab, one, two } from './state-lab.ts'
+
+const disk = realDisk()
+const first: Pointer = {
+  v: 1,
+  seq: 2,
+  op: 1,
+  release: one,
+  gen: '1-1',
+  phase: 'committed',
+  prev: null
+}
+const second: Pointer = {
+  ...first,
+  seq: 4,
+  op: 2,
+  release: two,
+  gen: '2-2',
+  prev: { release: one, gen: '1-1', back: 'snapshot' }
+}
+const draft = { schema: 2, class: 'snapshot', from: null, op: 3 } as const
+const history = [...upgradeLines(first), ...upgradeLines(second)]
+
+function upgradeLines(pointer: Pointer): JournalDraft[] {
+  const { op, release, gen, prev: from, seq } = pointer
+  const line = (edge: number, state: OpState, next: Pointer | null): JournalDraft =>
+    edgeLine({ ...emptyState, op: { ...blankOp, op, release, gen, from, state, next } }, edge)
+  return [
+    line(13, 'cutover', null),
+    line(14, 'cutover', { ...pointer, seq: seq - 1, phase: 'trial' }),
+    line(15, 'trial', null),
+    line(17, 'committed', pointer),
+    edgeLine(emptyState, 18)
+  ]
+}
+
+function journalOf(lines: readonly JournalDraft[]): Buffer {
+  return Buffer.concat(lines.map((line, index) => encodeJournalLine(line, index + 1, 0)))
+}
+
+function replace(lab: Lab, name: string, content: Uint8Array | string | null): void {
+  if (content === null) rmSync(join(lab.home.path, name), { force: true, recursive: true })
+  else writeFileSync(join(lab.home.path, name), content)
+}
+
+/** A home that migrated from 1-1 to 2-2 and has written to 2-2 since. */
+async function migrated(t: TestContext): Promise<Lab> {
+  const lab = await Lab.open(t)
+  await lab.first({ ada: 'Ada' })
+  await lab.home.gens.seal(await lab.home.gens.make({ ...draft, from: '1-1', op: 2 }))
+  await lab.perform({ tag: 'flip', pointer: second })
+  replace(lab, 'state/2-2/data', 'acknowledged')
+  return lab
+}
+
+/** Recovers as the daemon does, then runs every kind of clean-up. */
+async function restart({ home }: Lab): Promise<State> {
+  const journal = await JournalFile.open(disk, home.path, () => 0)
+  const restored = await restorePointer(disk, () => undefined, home, journal)
+  const { state, lines } = recover(
+    { ...restored, lines: journal.lines, slots: emptyState.slots, routed: null, alive: false },
+    0
+  )
+  await journal.append(lines)
+  await home.sweep(null)
+  for (const op of [1, 2]) await home.discard(op)
+  await home.gc([one, two])
+  return state
+}
+
+test(
+  'the app gets its newest data whatever happened to pointer and journal',
+  { timeout: 120_000 },
+  async (t) => {
+    const lab = await migrated(t)
+    const lost = { missing: null, empty: '', garbage: 'garbage\n' }
+    const pointers = { ...lost, stale: encodePointer(first), intact: encodePointer(second) }
+    const journals = {
+      ...lost,
+      ...Object.fromEntries(
+        [3, 5, 6, 7, 8].map((n) => [`${n} lines`, journalOf(history.slice(0, n))])
+      ),
+      damaged: journalOf(history).fill(0, 20, 30),
+      intact: journalOf(history)
+    }
+    for (const [pointerIs, pointer] of Object.entries(pointers)) {
+      for (const [journalIs, journal] of Object.entries(journals)) {
+        const label = `pointer ${pointerIs}, journal ${journalIs}`
+        replace(lab, 'current', pointer)
+        replace(lab, 'journal', journal)
+        const state = await restart(lab)
+        const gen = state.pointer?.gen ?? (await lab.home.gens.forFirstInstall(draft))
+        t.is(readFileSync(join(lab.home.gens.path(gen), 'data'), 'utf8'), 'acknowledged', label)
+        t.ok(state.fault !== null || state.lastOp === 2, 'op numbers are not reused')
+        if (pointerIs === 'intact' || journalIs === 'intact' || journalIs === 'damaged') {
+          t.alike([await lab.home.pointer(), state.op], [second, null], label)
+        }
+      }
+    }
+  }
+)
+
+test('a pointer that was proposed and abandoned is not restored', async (t) => {
+  const lab = await Lab.open(t)
+  await lab.first({})
+  replace(lab, 'current', null)
+  replace(lab, 'journal', journalOf([...history.slice(0, 7), edgeLine(emptyState, 30)]))
+  t.alike((await restart(lab)).pointer, first)
+})
+
+test('a rebuilt pointer does not name a predecessor that was removed', async (t) => {
+  const lab = await migrated(t)
+  replace(lab, 'current', null)
+  replace(lab, 'journal', journalOf([...history, { tag: 'gc', release: one }]))
+  t.alike((await restart(lab)).pointer, { ...second, seq: 5, prev: null })
+})
+
+test('with every record lost, data is reused and another schema is refused', async (t) => {
+  const lab = await migrated(t)
+  for (const name of ['current', 'state/live', 'state/2-2.meta']) replace(lab, name, null)
+  await restart(lab)
+  t.is(await lab.home.gens.forFirstInstall(draft), '2-2')
+  t.alike(await lab.prepare(3, one, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
+})
+
+test('gc keeps a generation unless its recorded replacement exists', async (t) => {
+  const lab = await migrated(t)
+  const { gens } = lab.home
+  await gens.gc([await gens.fresh(draft)])
+  t.ok(existsSync(gens.path('1-1')), 'an unrelated generation replaces nothing')
+  replace(lab, 'state/2-2', null)
+  await lab.home.gc([two])
+  t.ok(existsSync(gens.path('1-1')), 'the replacement is missing')
+})
