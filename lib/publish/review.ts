@@ -1,3 +1,6 @@
+import type { Manifest } from '../artifact/manifest.ts'
+import { applyExclusions } from '../artifact/exclude.ts'
+import type { Pack } from '../artifact/pack.ts'
 import { equal } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Policy } from '../records/authority/policy.ts'
@@ -13,9 +16,11 @@ import type { KnownRelease } from '../trust/belief/known.ts'
 import { membersOf } from '../trust/belief/quorum.ts'
 import { compareManifests, differences, type Difference, type FileChanges } from './compare.ts'
 import type { Desk } from './desk.ts'
+import { keepExclude } from './exclusions.ts'
 import { lastArtifact, lastBefore } from './last.ts'
 import {
   keepPack,
+  knownFolder,
   knownManifest,
   knownOtaJson,
   knownParams,
@@ -27,6 +32,7 @@ import { reviewParams, type ParamsIn, type ParamsReview } from './params.ts'
 import { knownRecipe } from './source.ts'
 import { spelled } from './spelled.ts'
 import { downloadsOf, type Downloads } from './patches/downloads.ts'
+import { findSecrets, type SuspectedSecret } from './secrets.ts'
 
 /** One platform of a release, as far as this home can look into it. */
 export interface ArtifactReview {
@@ -35,6 +41,8 @@ export interface ArtifactReview {
   readonly ownBuild: string | null
   /** Null: neither `--build` nor an earlier pack shows the files. */
   readonly files: FileChanges | null
+  /** In the whole tree, changed or not; null as `files`. */
+  readonly secrets: readonly SuspectedSecret[] | null
   /** The release before has this platform, but its files are not here to compare with. */
   readonly isUncompared: boolean
   /** From the tree itself; null as `files`. */
@@ -73,6 +81,8 @@ export interface OwnBuild {
   /** As it was typed. */
   readonly name: string
   readonly platform: string | null
+  /** Patterns of `--exclude`. */
+  readonly exclude?: readonly string[]
 }
 
 export interface ReviewOptions {
@@ -181,10 +191,7 @@ async function reviewArtifact(
   artifact: Artifact,
   { last, build, remember, believed }: Looking
 ): Promise<ArtifactReview> {
-  const pack = build === null ? null : await matchBuild(desk, build, artifact)
-  if (pack !== null && build !== null && remember) {
-    await keepPack(desk, { artifact, folder: build.folder }, pack)
-  }
+  const pack = build === null ? null : await packBuild(desk, build, artifact, remember)
   const manifest = pack?.manifest ?? (await knownManifest(desk, artifact.treeDigest))
   const otaJson = await otaJsonIn(desk, artifact, build)
   const before = lastArtifact(last, artifact)
@@ -199,6 +206,7 @@ async function reviewArtifact(
   const lastParams: ParamsIn | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
   return {
     artifact,
+    secrets: await secretsIn(desk, artifact, manifest, build),
     ownBuild: build?.name ?? null,
     files: manifest === null ? null : compareManifests(old, manifest),
     isUncompared,
@@ -208,6 +216,32 @@ async function reviewArtifact(
     stateFaults: otaJson === null || oldJson === null ? [] : faultsBetween(oldJson, otaJson),
     downloads: await downloadsOf(desk, artifact, believed)
   }
+}
+
+async function packBuild(
+  desk: Desk,
+  build: OwnBuild,
+  artifact: Artifact,
+  remember: boolean
+): Promise<Pack> {
+  const { disk } = await applyExclusions(desk.disk, build.folder, build.exclude)
+  const pack = await matchBuild({ ...desk, disk }, build, artifact)
+  if (remember) {
+    await keepPack(desk, { artifact, folder: build.folder }, pack)
+    await keepExclude(desk, artifact.treeDigest, build.exclude)
+  }
+  return pack
+}
+
+async function secretsIn(
+  desk: Desk,
+  { treeDigest }: Artifact,
+  manifest: Manifest | null,
+  build: OwnBuild | null
+): Promise<ArtifactReview['secrets']> {
+  if (manifest === null) return null
+  const folder = build?.folder ?? (await knownFolder(desk, treeDigest))
+  return await findSecrets(desk.disk, folder, manifest)
 }
 
 function faultsBetween({ state }: OtaJson, next: OtaJson): readonly string[] {

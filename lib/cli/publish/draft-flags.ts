@@ -10,6 +10,7 @@ export const packFlags: FlagTable = {
   'patch-memory': { type: 'text' },
   'no-patches': { type: 'switch' },
   signatures: { type: 'text' },
+  exclude: { type: 'list' },
   ...output
 }
 

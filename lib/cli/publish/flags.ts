@@ -76,6 +76,7 @@ export const sourceFlags: FlagTable = {
 export const attestFlags: FlagTable = {
   build: { type: 'text' },
   signatures: { type: 'text' },
+  exclude: { type: 'list' },
   recipe: { type: 'switch' },
   platform: { type: 'text' },
   dispute: { type: 'switch' },
@@ -106,6 +107,7 @@ export const beaconFlags: FlagTable = {
 export const reviewFlags: FlagTable = {
   build: { type: 'list' },
   signatures: { type: 'text' },
+  exclude: { type: 'list' },
   platform: { type: 'text' }
 }
 

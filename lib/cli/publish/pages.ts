@@ -119,6 +119,7 @@ Everything that a signature would vouch for, decoded from the bytes that will be
 changed since the last release: files, hooks, state, egress, policy, plan, attestations, roles.
   --build DIR                your own build: its digest and core key must be the release's
   --build P=DIR              the same, one for each platform
+  --exclude PATTERN          leave paths out of --build, as in "pack"
   --signatures DIR           as "pack": code signatures that lie beside what you built
   --platform P               which platform DIR is, if the release has several
 
@@ -131,6 +132,7 @@ Shows the review, asks, and writes one answer per key of yours that has a part i
 network: the request file and your build are enough. A release is signed by a key that only the
 next trust lists too: its answer goes to the commit of that trust.
   --build DIR                refuse unless your own build gives the same tree; P=DIR: of platform P
+  --exclude PATTERN          leave paths out of --build, as in "pack"
   --signatures DIR           as "pack": code signatures that lie beside what you built
   --platform P               which platform DIR is, if the release has several
   --key LABEL                which key, if several here have a part

@@ -34,6 +34,8 @@ from earlier releases and a solid stream, and tells what each update and a first
 A folder must stay as it is until it is committed, and the commit is made from this home.
 Warns of files that cost more than they need: ARCHIVE_INSIDE, INCOMPRESSIBLE, NOT_DELTA_ABLE.
   --platform P               default this machine's, as linux-x64
+  --exclude PATTERN          leave out matching paths (gitignore syntax), in addition to those in
+                             TREE/.otaignore; repeatable. Possible secrets that remain are reported
   --patch-from RELEASE       a release to make a patch from, at most 8; default the last three of
                              each channel whose folder is unchanged or that lie in this home's store
   --patch-memory SIZE        as 512M or 2G: less memory, smaller windows; default as needed, to 2G
@@ -194,6 +196,7 @@ Example:
 A builder says that the source gave the released tree: DIR is packed, and only the same digest is
 attested. It goes to peers, and on the builder's own feed if the trust lists that.
   --build TREE               your own build of the same source; --signatures DIR: as "pack"
+  --exclude PATTERN          leave paths out of --build, as in "pack"
   --recipe                   fetches the source of the release and builds it in a jail, offline
   --platform P               which platform DIR is, if the release has several
   --dispute                  your build differs: say so to all nodes, which blocks the release until

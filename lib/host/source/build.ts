@@ -13,6 +13,7 @@ import { checkOut, type Checkout } from './checkout.ts'
 import { checkToolchain, findTools } from './toolchain.ts'
 import { checkDependencies, hashAt } from './vendor.ts'
 import { closeWorkshop, failed, insideTree, work, type Work, type Workshop } from './workshop.ts'
+import { applyExclusions } from '../../artifact/exclude.ts'
 
 /** What a release says of its source, but for the core that carries it. */
 export type SourceFacts = Omit<Source, 'core'>
@@ -135,7 +136,8 @@ export async function buildRelease(shop: Workshop, order: BuildOrder): Promise<v
 /** Packs what a build left; a thing that no tree may hold is a failed build. */
 export async function packBuilt(disk: Disk, folder: string, platform: string): Promise<Pack> {
   try {
-    return await packTree(disk, folder, platform)
+    const included = await applyExclusions(disk, folder)
+    return await packTree(included.disk, folder, platform)
   } catch (cause) {
     if (!(cause instanceof OtaError) || cause.code !== 'BAD_TREE') throw cause
     throw new OtaError('CANNOT_BUILD', `what was built is no tree: ${cause.message}`, { cause })

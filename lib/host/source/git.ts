@@ -52,6 +52,8 @@ export interface MakeBundle {
   /** A folder that does not exist yet, removed again. */
   readonly scratch: string
   readonly git?: string
+  /** Paths to leave out of a folder, relative to it. */
+  readonly excluded?: readonly string[]
 }
 
 /**
@@ -67,7 +69,11 @@ export async function makeBundle(from: BundleFrom, options: MakeBundle): Promise
       await runGit(git, args, { ...Object.fromEntries(gitEnv(scratch)), ...more })
     if (from.tag === 'folder') {
       const own = { GIT_DIR: `${scratch}/git`, GIT_WORK_TREE: from.folder }
-      await commitFolder(async (...args) => await run(args, own), own.GIT_DIR)
+      await commitFolder(
+        async (...args) => await run(args, own),
+        own.GIT_DIR,
+        options.excluded ?? []
+      )
       await run(['bundle', 'create', '--quiet', file, 'HEAD'], own)
       return
     }
@@ -88,12 +94,16 @@ type Git = Readonly<Record<string, string>>
 
 async function commitFolder(
   run: (...args: readonly string[]) => Promise<string>,
-  repository: string
+  repository: string,
+  excluded: readonly string[]
 ): Promise<void> {
   await run('init', '--quiet', '--template=')
   await fs.mkdir(`${repository}/info`, { recursive: true })
   await fs.writeFile(`${repository}/info/attributes`, plainAttributes)
-  await run('add', '--all', '--force', '.')
+  const paths = [':/', ...excluded.map((path) => `:(top,exclude,literal)${path}`)]
+  const list = `${repository}/info/paths`
+  await fs.writeFile(list, paths.join('\0'))
+  await run('add', '--all', '--force', `--pathspec-from-file=${list}`, '--pathspec-file-nul')
   const who = ['-c', 'user.name=source', '-c', 'user.email=source@localhost']
   const date = [`--date=${folderDate}`, '--quiet', '--no-gpg-sign', '--message', 'source']
   await run(...who, 'commit', ...date)

@@ -7,6 +7,7 @@ import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { KnownRelease } from '../../trust/belief/known.ts'
 import { toName, toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
+import { applyExclusions } from '../../artifact/exclude.ts'
 
 /** A builder's own build beside what was released. */
 export interface Compared {
@@ -27,7 +28,12 @@ export interface Compared {
 export async function compareBuild(
   desk: Desk,
   release: KnownRelease,
-  build: { readonly folder: string; readonly platform: string | null; readonly here: string }
+  build: {
+    readonly folder: string
+    readonly platform: string | null
+    readonly here: string
+    readonly exclude?: readonly string[]
+  }
 ): Promise<Compared> {
   const { artifacts } = release.body
   const wanted = build.platform ?? build.here
@@ -40,7 +46,8 @@ export async function compareBuild(
       hint: `it has ${has}: say which of them you built with --platform`
     })
   }
-  const { treeDigest } = await packTree(desk.disk, build.folder, artifact.platform, packBytesHere)
+  const { disk } = await applyExclusions(desk.disk, build.folder, build.exclude)
+  const { treeDigest } = await packTree(disk, build.folder, artifact.platform, packBytesHere)
   const isEqual = equal(treeDigest, artifact.treeDigest)
   return { index, artifact, treeDigest, isEqual }
 }

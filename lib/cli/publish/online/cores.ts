@@ -11,6 +11,8 @@ import type { Believed } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { admittedReleases, compareOrder } from '../../../trust/belief/order.ts'
 import type { Station } from './station.ts'
+import { applyExclusions } from '../../../artifact/exclude.ts'
+import { keepExclude, knownExclude } from '../../../publish/exclusions.ts'
 
 /** The publisher keeps the cores of so many releases of each channel. */
 const KEPT_RELEASES = 10
@@ -24,7 +26,9 @@ export async function buildTree(desk: Desk, station: Station, artifact: Artifact
       hint: 'pack the same folder here first: ota-publish pack DIR'
     })
   }
-  const pack = await packTree(desk.disk, folder, artifact.platform)
+  const exclude = await knownExclude(desk, artifact.treeDigest)
+  const { disk } = await applyExclusions(desk.disk, folder, exclude)
+  const pack = await packTree(disk, folder, artifact.platform)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
       hint: 'put its files back as they were, or propose it again'
@@ -124,7 +128,10 @@ export async function dropOld(desk: Desk, station: Station, believed: Believed):
       await station.store.drop(core)
       dropped += 1
     }
-    if (!keep.has(toHex(artifact.treeDigest))) await forgetPack(desk, artifact.treeDigest)
+    if (!keep.has(toHex(artifact.treeDigest))) {
+      await forgetPack(desk, artifact.treeDigest)
+      await keepExclude(desk, artifact.treeDigest, [])
+    }
   }
   for (const { source } of old.map(({ body }) => body)) {
     if (source === null || keep.has(toHex(source.core.key))) continue

@@ -16,6 +16,8 @@ import { controlLines, revokeLines } from './control.ts'
 import { eraLines } from './era.ts'
 import { releaseData, releaseLines } from './release.ts'
 import { trustChanges, trustLines } from './trust.ts'
+import type { SuspectedSecret } from '../../../publish/secrets.ts'
+import { warnOfSecrets } from '../secret-warnings.ts'
 
 export interface Looked {
   readonly data: { readonly [key: string]: Value | undefined }
@@ -36,6 +38,7 @@ export interface Looking {
 interface Shown {
   readonly data: Looked['data']
   readonly lines: readonly string[]
+  readonly secrets?: readonly SuspectedSecret[]
   readonly sentence: string
 }
 
@@ -51,7 +54,7 @@ export async function lookAt(context: Context, looking: Looking): Promise<Looked
   if (builds.length > 0 && draft.body.tag !== 'release') {
     throw new OtaError('USAGE', `--build goes with a release, this is ${nameOf(draft)}`)
   }
-  const { data, lines, sentence } = await shown(context, looking, builds)
+  const { data, lines, sentence, secrets = [] } = await shown(context, looking, builds)
   const unknown =
     trust === null ? ['trust unknown here: nobody can say whose signatures count'] : []
   out.result('review', data, [...lines, ...(isFirstTrust(draft) ? [] : unknown)])
@@ -59,6 +62,7 @@ export async function lookAt(context: Context, looking: Looking): Promise<Looked
     const what = `trust ${trust.version}, which was signed here`
     out.note(`judged by ${what}: whether it is in force is not known on this machine`)
   }
+  warnOfSecrets(out, secrets)
   return { data, sentence }
 }
 
@@ -86,6 +90,7 @@ async function shown(
       return {
         data: releaseData(draft, review),
         lines: releaseLines(out, draft, review),
+        secrets: review.artifacts.flatMap(({ secrets }) => secrets ?? []),
         sentence: `${what}, for everyone on "${release.channel}"`
       }
     }
@@ -143,11 +148,20 @@ async function buildsOf(context: Context): Promise<readonly OwnBuild[]> {
   if (platform !== null && words.length === 0) {
     throw new OtaError('USAGE', '--platform says which platform --build is, and there is none')
   }
+  const exclude = flags.list('exclude')
+  if (exclude.length > 0 && words.length === 0) {
+    throw new OtaError('USAGE', '--exclude applies to --build; to change the release, pack again')
+  }
   const desk = deskOf(context)
   const builds = words.map(async (word) => {
     const named = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(word)
     const name = named?.[2] ?? word
-    return { folder: await treeAt(context, desk, name), name, platform: named?.[1] ?? platform }
+    return {
+      folder: await treeAt(context, desk, name),
+      name,
+      platform: named?.[1] ?? platform,
+      exclude
+    }
   })
   return await Promise.all(builds)
 }

@@ -78,7 +78,17 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
     attest: review.attest,
     build: own?.artifact.treeDigest ?? null,
     artifacts: review.artifacts.map(
-      ({ artifact, downloads, files, ownBuild, otaJson, changes, params, stateFaults }) => ({
+      ({
+        artifact,
+        downloads,
+        files,
+        ownBuild,
+        otaJson,
+        changes,
+        params,
+        stateFaults,
+        secrets
+      }) => ({
         platform: artifact.platform,
         treeDigest: artifact.treeDigest,
         core: artifact.tree.key,
@@ -110,7 +120,8 @@ export function releaseData(draft: Draft, review: ReleaseReview) {
                 changes: params.changes.map((change) => ({ ...change })),
                 restart: params.restart
               },
-        stateFaults
+        stateFaults,
+        secrets: secrets?.map((secret) => ({ ...secret })) ?? null
       })
     ),
     policy: review.policy.map((change) => ({ ...change }))

@@ -158,7 +158,8 @@ async function builtBy(
     const name = flags.need('build')
     const folder = await treeAt(context, desk, name)
     out.progress('packing', folder)
-    return { compared: await compareBuild(desk, release, { ...build, folder }), name }
+    const exclude = flags.list('exclude')
+    return { compared: await compareBuild(desk, release, { ...build, folder, exclude }), name }
   }
   const { withRecipe } = await import('./source.ts')
   const compared = await withRecipe(context, desk, { authority, source }, async (folder) => {

@@ -2,7 +2,7 @@ import { OtaError } from '../../../base/errors.ts'
 import { checkPatchMemory } from '../../../host/maker/make.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import { findLint } from '../../../publish/lint.ts'
-import { encodePackFile, keepPack, packFolder, type Packed } from '../../../publish/pack.ts'
+import { encodePackFile, keepPack, type Packed } from '../../../publish/pack.ts'
 import { lastBases, namedBases, type Base, type Earlier } from '../../../publish/patches/bases.ts'
 import { makePatchCore, type PatchesMade } from '../../../publish/patches/make.ts'
 import type { MissingTree } from '../../../publish/patches/trees.ts'
@@ -16,6 +16,9 @@ import { needAuthority, openAuthority, releaseNamed } from '../belief.ts'
 import { absolute, deskOf, treeAt, writePaper, wrote } from '../desk.ts'
 import { lintText, packData, packLines } from '../cost.ts'
 import { thisPlatform } from '../platform.ts'
+import { findSecrets } from '../../../publish/secrets.ts'
+import { noteExcluded, warnOfSecrets } from '../secret-warnings.ts'
+import { keepExclude, packIncluded } from '../../../publish/exclusions.ts'
 
 /**
  * `pack`: the folder as it will be released, its digest and core keys, the patches to it from
@@ -35,13 +38,18 @@ export async function pack(context: Context): Promise<Outcome> {
   out.progress('packing', folder)
   const output = flags.text('output')
   if (output !== null) await checkOutput(desk.disk, absolute(output))
-  const packed = await packFolder(desk, folder, platform)
+  const exclude = flags.list('exclude')
+  const packed = await packIncluded(desk, folder, platform, exclude)
+  noteExcluded(out, packed.excluded)
   const path = output ?? `${packed.otaJson.name}-${platform}.pack`
   context.signal.throwIfAborted()
   const missing: MissingTree[] = []
   const patches = await patchesTo(context, desk, packed, { memoryBytes, missing })
   const file = { ...packed.file, artifact: { ...packed.file.artifact, patch: patches.core } }
-  if (!context.dryRun) await keepPack(desk, file, packed.pack)
+  if (!context.dryRun) {
+    await keepPack(desk, file, packed.pack)
+    await keepExclude(desk, file.artifact.treeDigest, exclude)
+  }
   await writePaper(context, desk, { path, bytes: encodePackFile(file) })
   const lint = [...(await findLint(desk.disk, folder, packed.pack.manifest)), ...patches.lint]
   const gone = missingProgram(packed.otaJson, packed.pack.manifest)
@@ -57,9 +65,15 @@ export async function pack(context: Context): Promise<Outcome> {
     said.add(one.path)
   }
   for (const one of missing) tellMissing(context, one)
-  const data = packData(file.artifact, patches, { path, lint, missing })
+  const secrets = await findSecrets(desk.disk, folder, packed.pack.manifest)
+  const data = {
+    ...packData(file.artifact, patches, { path, lint, missing }),
+    excluded: packed.excluded,
+    secrets: secrets.map((secret) => ({ ...secret }))
+  }
   out.result('pack', data, packLines(out, file.artifact, patches))
   out.note(wrote(context, path))
+  warnOfSecrets(out, secrets)
   return { data }
 }
 

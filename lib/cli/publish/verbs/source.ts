@@ -19,6 +19,9 @@ import { atStation } from '../online/at-station.ts'
 import { networkOf } from '../online/network.ts'
 import { recipeData, recipeLines, sourceData } from '../review/source.ts'
 import { thisPlatform } from '../platform.ts'
+import { applyExclusions } from '../../../artifact/exclude.ts'
+import { findSecrets } from '../../../publish/secrets.ts'
+import { noteExcluded, warnOfSecrets } from '../secret-warnings.ts'
 
 /**
  * `pack --source DIR` and `pack --git REPO`: the bundle of a source and what a release says of it.
@@ -34,12 +37,14 @@ export async function packFromSource(context: Context): Promise<Outcome> {
   return await withWork(desk, async (work) => {
     const bundle = `${work}/bundle`
     out.progress('bundling', from.tag === 'git' ? from.repository : from.folder)
-    await makeBundle(from, { file: bundle, scratch: `${work}/scratch` })
+    const excluded = await excludedFrom(context, desk, from)
+    await makeBundle(from, { file: bundle, excluded, scratch: `${work}/scratch` })
     const shop = { bundle, folder: `${work}/shop`, jail }
     const { source, opened } = await packSource(desk, shop).catch((error: unknown) => {
       throw from.tag === 'git' ? ofCommit(error) : error
     })
-    const { tree } = opened.checkout
+    const { tree, manifest } = opened.checkout
+    const secrets = await findSecrets(desk.disk, tree, manifest)
     if (!context.dryRun) await keepSource(desk, source, { bundle, tree })
     const built =
       into === null
@@ -58,8 +63,26 @@ export async function packFromSource(context: Context): Promise<Outcome> {
       ...(built === null ? [] : [`built ${built.into}  tree ${out.id(built.treeDigest)}`])
     ])
     out.note(wrote(context, path))
+    warnOfSecrets(out, secrets)
     return { data }
   })
+}
+
+async function excludedFrom(
+  { flags, out }: Context,
+  { disk }: Desk,
+  from: BundleFrom
+): Promise<readonly string[]> {
+  const patterns = flags.list('exclude')
+  if (from.tag === 'git') {
+    if (patterns.length === 0) return []
+    throw new OtaError('USAGE', '--exclude cannot remove files from a commit', {
+      hint: 'use --source DIR instead of --git'
+    })
+  }
+  const { excluded } = await applyExclusions(disk, from.folder, patterns)
+  noteExcluded(out, excluded)
+  return excluded
 }
 
 /** What a failed step said is shown, as its last line alone seldom says why. */

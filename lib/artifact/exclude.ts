@@ -1,0 +1,70 @@
+import ignore from 'ignore'
+import { alloc } from '../base/bytes.ts'
+import { OtaError } from '../base/errors.ts'
+import type { Disk } from '../base/ports.ts'
+import { mendCharacter, slipText, typedText } from '../base/typed.ts'
+import { MIB } from '../base/units.ts'
+
+const ignoreFile = '.otaignore'
+
+export interface Exclusions {
+  /** A disk whose folder listings omit the excluded paths. */
+  readonly disk: Disk
+  /** Relative to the folder. The content of an excluded folder is not listed. */
+  readonly excluded: readonly string[]
+}
+
+/** Applies the folder's `.otaignore` and then `patterns`, both in gitignore syntax. */
+export async function applyExclusions(
+  disk: Disk,
+  folder: string,
+  patterns: readonly string[] = []
+): Promise<Exclusions> {
+  if ((await disk.stat(folder))?.type !== 'folder') return { disk, excluded: [] }
+  const lines = [...(await readIgnoreFile(disk, `${folder}/${ignoreFile}`)), ...patterns]
+  if (lines.length === 0) return { disk, excluded: [] }
+  const rules = ignore({ ignorecase: false, allowRelativePaths: true }).add(lines.map(normalize))
+  const excluded: string[] = []
+  const visit = async (prefix: string): Promise<void> => {
+    for (const name of await disk.list(`${folder}/${prefix}`)) {
+      const path = prefix + name
+      const isFolder = (await disk.stat(`${folder}/${path}`))?.type === 'folder'
+      if (rules.ignores(isFolder ? `${path}/` : path)) excluded.push(path)
+      else if (isFolder) await visit(`${path}/`)
+    }
+  }
+  await visit('')
+  const hidden = new Set(excluded.map((path) => `${folder}/${path}`))
+  const list = async (path: string): Promise<readonly string[]> => {
+    const prefix = path.endsWith('/') ? path : `${path}/`
+    return (await disk.list(path)).filter((name) => !hidden.has(prefix + name))
+  }
+  return { disk: { ...disk, list }, excluded }
+}
+
+/** In git, stray white space or a leading `./` stops a match. Here that would publish the file. */
+function normalize(pattern: string): string {
+  return pattern
+    .trimStart()
+    .replace(/(?<!\\)\s+$/, '')
+    .replace(/^(!?)\.\//, '$1/')
+}
+
+async function readIgnoreFile(disk: Disk, path: string): Promise<readonly string[]> {
+  const stat = await disk.stat(path)
+  if (stat === null) return []
+  if (stat.type !== 'file' || stat.size > MIB) {
+    throw new OtaError('BAD_TREE', `${ignoreFile} must be a regular file of at most 1 MiB`)
+  }
+  const text = typedText((await disk.read(path)) ?? alloc(0))
+  if (typeof text !== 'string') {
+    throw new OtaError('BAD_TREE', `${ignoreFile}, ${slipText(text)}`, { hint: text.hint })
+  }
+  const lines = text.split('\n')
+  for (const [index, line] of lines.entries()) {
+    const invisible = /^[^#]*?(\p{Cf})/u.exec(line.trim())?.[1]
+    if (invisible === undefined) continue
+    throw new OtaError('BAD_TREE', `${ignoreFile}, line ${index + 1}: ${mendCharacter(invisible)}`)
+  }
+  return lines
+}
