@@ -230,6 +230,7 @@ export class Machine extends Life {
     const processes = new Processes(this.#clock, this.#disk, this.#log, {
       home: this.home,
       client,
+      failures: this.failures,
       emit: (event) => this.#emit(event),
       verify: async (release) => await this.#files.verifyInstalled(release),
       meet: async (release) => {
