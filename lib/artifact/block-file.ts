@@ -1,3 +1,4 @@
+/** Stores the blocks of a static core in a single file until they are added to a core store. */
 import { alloc, concat, equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
@@ -5,18 +6,17 @@ import type { CoreRef } from '../records/authority/release.ts'
 import { CoreHasher } from './corekey.ts'
 import { readExactly } from './sequence.ts'
 
-/** Before each block: its length, lowest byte first. */
+/** Size of the little-endian length prefix of each block. */
 const lengthBytes = 4
 
-/** The blocks of a static core in one file, until they are in a store. */
 export interface BlockFile {
   readonly core: CoreRef
-  /** Block 0: the index of a patch core, or the beginning of a head. */
+  /** Block 0: the index of a patch core, or the start of a tree core's head. */
   readonly first: Bytes
   blocks(): AsyncIterable<Bytes>
 }
 
-/** Writes the blocks of a core to one file, whole or not at all. */
+/** Writes the blocks of a core to one file, atomically. */
 export async function writeBlockFile(
   disk: Disk,
   path: string,
@@ -32,43 +32,43 @@ export async function writeBlockFile(
 }
 
 /**
- * A core from such a file, its key made again from all bytes; null if there is no file. Throws
- * `HASH_MISMATCH` for a file that holds another core than `need`, or none.
+ * Reads a block file and recomputes its core key. Returns null if the file does not exist. Throws
+ * `HASH_MISMATCH` if it does not contain the `expected` core.
  */
 export async function readBlockFile(
   disk: Disk,
   path: string,
-  need: CoreRef
+  expected: CoreRef
 ): Promise<BlockFile | null> {
   if ((await disk.stat(path)) === null) return null
   const hasher = new CoreHasher()
   let first: Bytes | null = null
-  for await (const block of blocksIn(disk, path, need)) {
+  for await (const block of readBlocks(disk, path, expected)) {
     first ??= block
     hasher.push(block)
   }
   const core = first === null ? null : hasher.core()
-  if (core === null || first === null || !isSame(core, need)) throw otherCore(path)
-  return { core, first, blocks: () => blocksIn(disk, path, need) }
+  if (core === null || first === null || !isSameCore(core, expected)) throw coreMismatchError(path)
+  return { core, first, blocks: () => readBlocks(disk, path, expected) }
 }
 
-async function* blocksIn(disk: Disk, path: string, { bytes }: CoreRef): AsyncGenerator<Bytes> {
+async function* readBlocks(disk: Disk, path: string, { bytes }: CoreRef): AsyncGenerator<Bytes> {
   const end = (await disk.stat(path))?.size ?? 0
-  for (let at = 0; at < end;) {
-    const size = await readExactly(disk, path, at, lengthBytes)
+  for (let offset = 0; offset < end;) {
+    const size = await readExactly(disk, path, offset, lengthBytes)
     const length = new DataView(size.buffer, size.byteOffset).getUint32(0, true)
-    // a block is no longer than its core: a spoiled length must not ask for memory
-    if (length > bytes) throw otherCore(path)
-    yield await readExactly(disk, path, at + lengthBytes, length)
-    at += lengthBytes + length
+    // A corrupt length must not cause a huge allocation.
+    if (length > bytes) throw coreMismatchError(path)
+    yield await readExactly(disk, path, offset + lengthBytes, length)
+    offset += lengthBytes + length
   }
 }
 
-function isSame(a: CoreRef, b: CoreRef): boolean {
+function isSameCore(a: CoreRef, b: CoreRef): boolean {
   const sameSize = a.blocks === b.blocks && a.bytes === b.bytes
   return sameSize && equal(a.key, b.key)
 }
 
-function otherCore(path: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `${path} does not hold the blocks it is named after`)
+function coreMismatchError(path: string): OtaError {
+  return new OtaError('HASH_MISMATCH', `${path} does not contain the expected blocks`)
 }

@@ -1,25 +1,25 @@
+/**
+ * Content-defined chunking (FastCDC with a gear hash, normalisation level 2). These rules are part
+ * of encoder 1: different boundaries would produce a different core key.
+ */
 import type { Bytes } from '../base/bytes.ts'
 import { chunkBytesMax } from '../base/limits.ts'
 import { KIB } from '../base/units.ts'
 
-/**
- * Where contents are cut (gear hash; FastCDC, normalised level 2). The rule is part of encoder 1:
- * another cut gives another core key.
- */
 const chunkBytesMin = 16 * KIB
-/** From here on the looser mask cuts sooner. */
+/** Beyond this size the looser mask applies, which makes a boundary more likely. */
 const chunkBytesNormal = 64 * KIB
 const strictMask = 0xffffc000
 const looseMask = 0xfffc0000
 
-/** A content of this size or more is cut alone; smaller ones are grouped. */
+/** Files below this size are grouped into shared chunks; larger ones are chunked individually. */
 export const groupedBelow = 64 * KIB
 const groupBytesMax = 128 * KIB
 
-/** As signed numbers, which the loop adds quicker. */
+/** Stored as signed integers, which are faster to add. */
 const gear = new Int32Array(gearTable())
 
-/** The 256 numbers of the gear hash. */
+/** Generates the 256-entry gear hash table. */
 export function gearTable(): Uint32Array {
   const table = new Uint32Array(256)
   let x = 0x9e3779b9
@@ -34,80 +34,77 @@ export function gearTable(): Uint32Array {
 }
 
 /**
- * Size of the chunk that begins at `from`. `bytes` must reach `chunkBytesMax` further or to the end
- * of the content.
+ * Returns the size of the chunk that starts at `from`. `bytes` must extend at least `chunkBytesMax`
+ * further, or to the end of the content.
  */
 export function cut(bytes: Bytes, from: number): number {
   const end = Math.min(bytes.byteLength, from + chunkBytesMax)
   const normal = Math.min(end, from + chunkBytesNormal)
   const first = from + chunkBytesMin
-  const soon = cutWithin(bytes, { first, start: first, end: normal }, strictMask)
-  if (soon !== null) return soon - from
+  const earlyBoundary = findBoundary(bytes, { first, start: first, end: normal }, strictMask)
+  if (earlyBoundary !== null) return earlyBoundary - from
   if (normal === end) return end - from
-  return (cutWithin(bytes, { first, start: normal, end }, looseMask) ?? end) - from
+  return (findBoundary(bytes, { first, start: normal, end }, looseMask) ?? end) - from
 }
 
 interface Range {
-  /** The first byte of the chunk that counts; none before it is read. */
+  /** First byte that contributes to the hash. Earlier bytes are never read. */
   readonly first: number
   readonly start: number
   readonly end: number
 }
 
-/**
- * Behind the first byte of a range where the hash has none of the bits of `mask`; null: there is
- * none.
- */
-function cutWithin(bytes: Bytes, { first, start, end }: Range, mask: number): number | null {
-  let at = passOver(bytes, { start, end }, mask, hashAt(bytes, first, start))
-  for (let h = hashAt(bytes, first, at); at < end; at += 1) {
-    h = ((h << 1) + (gear[bytes[at] as number] as number)) | 0
-    if ((h & mask) === 0) return at + 1
+/** Returns the offset after the first byte where `hash & mask` is zero, or null. */
+function findBoundary(bytes: Bytes, { first, start, end }: Range, mask: number): number | null {
+  let offset = skipToBoundary(bytes, { start, end }, mask, hashAt(bytes, first, start))
+  for (let h = hashAt(bytes, first, offset); offset < end; offset += 1) {
+    h = ((h << 1) + (gear[bytes[offset] as number] as number)) | 0
+    if ((h & mask) === 0) return offset + 1
   }
   return null
 }
 
-/** The hash behind the byte before `at`: bytes more than 32 before it have been shifted out. */
-function hashAt(bytes: Bytes, first: number, at: number): number {
+/** The rolling hash just before `offset`. Only the last 32 bytes affect it. */
+function hashAt(bytes: Bytes, first: number, offset: number): number {
   let h = 0
-  for (let i = Math.max(first, at - 32); i < at; i += 1)
+  for (let i = Math.max(first, offset - 32); i < offset; i += 1)
     h = ((h << 1) + (gear[bytes[i] as number] as number)) | 0
   return h
 }
 
 /**
- * Goes on, four bytes a turn, while there is no cut, and says where it stopped. Hottest loop of all
- * that is done to a tree: one read for four bytes doubles its speed. It ends without reckoning
- * where the cut is, because V8 throws its fast code away at each place it has not seen before.
+ * Advances four bytes at a time until it nears a boundary and returns that offset. This is the
+ * hottest loop in packing, and 32-bit reads double its speed. It leaves the exact boundary to the
+ * caller, because V8 deoptimises on reaching a branch it has not seen before.
  */
-function passOver(
+function skipToBoundary(
   bytes: Bytes,
   { start, end }: { readonly start: number; readonly end: number },
   mask: number,
-  before: number
+  initialHash: number
 ): number {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
-  let h = before
-  let at = start
-  for (const last = end - 3; at < last; at += 4) {
-    const four = view.getInt32(at, true)
-    const a = ((h << 1) + (gear[four & 255] as number)) | 0
-    const b = ((a << 1) + (gear[(four >>> 8) & 255] as number)) | 0
-    const c = ((b << 1) + (gear[(four >>> 16) & 255] as number)) | 0
-    h = ((c << 1) + (gear[four >>> 24] as number)) | 0
-    if ((a & mask) === 0 || (b & mask) === 0 || (c & mask) === 0 || (h & mask) === 0) return at
+  let h = initialHash
+  let offset = start
+  for (const last = end - 3; offset < last; offset += 4) {
+    const word = view.getInt32(offset, true)
+    const a = ((h << 1) + (gear[word & 255] as number)) | 0
+    const b = ((a << 1) + (gear[(word >>> 8) & 255] as number)) | 0
+    const c = ((b << 1) + (gear[(word >>> 16) & 255] as number)) | 0
+    h = ((c << 1) + (gear[word >>> 24] as number)) | 0
+    if ((a & mask) === 0 || (b & mask) === 0 || (c & mask) === 0 || (h & mask) === 0) return offset
   }
-  return at
+  return offset
 }
 
 /**
- * Whether a group of `groupSize` bytes closes after the content just appended to it. The content's
- * hash decides, so that an inserted file disturbs one group only.
+ * Whether a group of `groupSize` bytes ends after the file just added. The file's hash decides, so
+ * inserting a file changes only one group.
  */
 export function closesGroup(groupSize: number, contentSize: number, contentHash: Bytes): boolean {
   if (groupSize >= groupBytesMax) return true
   if (groupSize < chunkBytesMin) return false
   const [a = 0, b = 0, c = 0, d = 0] = contentHash
-  const draw = a + b * 2 ** 8 + c * 2 ** 16 + d * 2 ** 24
-  return draw < contentSize * 131_072
+  const hashPrefix = a + b * 2 ** 8 + c * 2 ** 16 + d * 2 ** 24
+  return hashPrefix < contentSize * 131_072
 }

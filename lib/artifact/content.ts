@@ -15,121 +15,119 @@ export interface BlockSource {
   readonly readBlock: (index: number) => Promise<Bytes>
 }
 
-/** A chunk at its place in the content sequence. */
-interface Use {
+/** One occurrence of a chunk in the content sequence. */
+interface ChunkSpan {
   readonly index: number
   readonly start: number
   readonly end: number
 }
 
 /**
- * Makes contents out of chunks, from local files first and from the tree core second. Keeps the
- * last chunk, because small contents share one.
+ * Assembles file contents from chunks, preferring local files to the tree core. Caches the last
+ * chunk, because small files share one.
  */
 export class ContentReader {
   readonly #source: BlockSource
-  readonly #uses: readonly Use[]
-  #last: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null = null
-  /** Stored bytes per block, each counted once: the declared total is the end (S32). */
+  readonly #spans: readonly ChunkSpan[]
+  #lastChunk: { readonly index: number; readonly fromCore: boolean; readonly raw: Bytes } | null = null
+  /** Stored size of each block read. The sum must not exceed the signed total (S32). */
   readonly #sizes = new Map<number, number>()
-  #stored: number
+  #storedBytes: number
 
   constructor(source: BlockSource) {
     this.#source = source
-    this.#stored = source.head.bytes
-    this.#uses = usesOf(source.head)
+    this.#storedBytes = source.head.bytes
+    this.#spans = computeSpans(source.head)
   }
 
-  /** Blocks of the core needed for these contents; what lies in local files is left out. */
+  /** Lists the core blocks needed for these contents, excluding chunks available locally. */
   blocksFor(contents: readonly Content[]): number[] {
     const { head, local } = this.#source
     const blocks = new Set<number>()
     for (const content of contents) {
-      for (const { index } of this.#usesOf(content)) {
+      for (const { index } of this.#spansFor(content)) {
         const chunk = head.chunks[index]
-        assert(chunk !== undefined, 'the order names known chunks')
+        assert(chunk !== undefined, 'the order refers to known chunks')
         if (!local.has(chunk)) blocks.add(head.blocks + index)
       }
     }
     return [...blocks].toSorted((a, b) => a - b)
   }
 
-  /** The bytes of a content, a chunk at a time; with `coreOnly` no local chunk is trusted. */
+  /** Yields the content one chunk at a time. `coreOnly` ignores local chunks. */
   async *read(content: Content, coreOnly: boolean): AsyncGenerator<Bytes> {
     const end = content.start + content.size
-    for (const use of this.#usesOf(content)) {
-      const raw = await this.#chunk(use.index, coreOnly)
-      const from = Math.max(content.start, use.start) - use.start
-      yield raw.subarray(from, Math.min(end, use.end) - use.start)
+    for (const span of this.#spansFor(content)) {
+      const raw = await this.#readChunk(span.index, coreOnly)
+      const from = Math.max(content.start, span.start) - span.start
+      yield raw.subarray(from, Math.min(end, span.end) - span.start)
     }
   }
 
-  *#usesOf(content: Content): Generator<Use> {
+  *#spansFor(content: Content): Generator<ChunkSpan> {
     const end = content.start + content.size
-    for (let i = this.#useAt(content.start); i < this.#uses.length; i += 1) {
-      const use = this.#uses[i]
-      if (use === undefined || use.start >= end) return
-      yield use
+    for (let i = this.#spanIndexAt(content.start); i < this.#spans.length; i += 1) {
+      const span = this.#spans[i]
+      if (span === undefined || span.start >= end) return
+      yield span
     }
   }
 
-  #useAt(start: number): number {
+  #spanIndexAt(start: number): number {
     let low = 0
-    let high = this.#uses.length - 1
+    let high = this.#spans.length - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if ((this.#uses[middle]?.start ?? 0) <= start) low = middle
+      if ((this.#spans[middle]?.start ?? 0) <= start) low = middle
       else high = middle - 1
     }
     return low
   }
 
-  async #chunk(index: number, coreOnly: boolean): Promise<Bytes> {
-    const last = this.#last
+  async #readChunk(index: number, coreOnly: boolean): Promise<Bytes> {
+    const last = this.#lastChunk
     if (last !== null && last.index === index && (last.fromCore || !coreOnly)) return last.raw
     const chunk = this.#source.head.chunks[index]
-    assert(chunk !== undefined, 'the order names known chunks')
+    assert(chunk !== undefined, 'the order refers to known chunks')
     const local = coreOnly ? null : await this.#source.local.readChunk(chunk)
-    const raw = local ?? (await this.#fromCore(index))
-    this.#last = { index, fromCore: local === null, raw }
+    const raw = local ?? (await this.#readFromCore(index))
+    this.#lastChunk = { index, fromCore: local === null, raw }
     return raw
   }
 
-  async #fromCore(index: number): Promise<Bytes> {
+  async #readFromCore(index: number): Promise<Bytes> {
     const { head, artifact, readBlock } = this.#source
     const chunk = head.chunks[index]
-    assert(chunk !== undefined, 'the order names known chunks')
-    const at = head.blocks + index
-    const block = await readBlock(at)
-    if (!this.#sizes.has(at)) {
-      this.#sizes.set(at, block.byteLength)
-      this.#stored += block.byteLength
+    assert(chunk !== undefined, 'the order refers to known chunks')
+    const blockIndex = head.blocks + index
+    const block = await readBlock(blockIndex)
+    if (!this.#sizes.has(blockIndex)) {
+      this.#sizes.set(blockIndex, block.byteLength)
+      this.#storedBytes += block.byteLength
     }
-    if (block.byteLength > chunkBytesMax || this.#stored > artifact.tree.bytes) {
-      const facts = { block: at, have: this.#stored, need: artifact.tree.bytes }
-      const text = `the tree core is longer than the ${artifact.tree.bytes} bytes that are signed`
-      throw new OtaError('LENGTH_EXCEEDED', text, { facts })
+    if (block.byteLength > chunkBytesMax || this.#storedBytes > artifact.tree.bytes) {
+      const facts = { block: blockIndex, have: this.#storedBytes, need: artifact.tree.bytes }
+      const message = `the tree core exceeds its signed size of ${artifact.tree.bytes} bytes`
+      throw new OtaError('LENGTH_EXCEEDED', message, { facts })
     }
-    return await unpackBytes(block, chunk.codec, chunk.rawSize, `block ${at}`)
+    return await unpackBytes(block, chunk.codec, chunk.rawSize, `block ${blockIndex}`)
   }
 }
 
-function usesOf(head: Head): Use[] {
+function computeSpans(head: Head): ChunkSpan[] {
   let start = 0
   return head.order.map((index) => {
     const size = head.chunks[index]?.rawSize ?? 0
-    const use = { index, start, end: start + size }
+    const span = { index, start, end: start + size }
     start += size
-    return use
+    return span
   })
 }
 
-/**
- * Throws `HASH_MISMATCH` unless the bytes are the content that the signed tree lists (S31, S43).
- */
-export function checkHash(content: Content, found: Bytes): void {
-  if (equal(content.hash, found)) return
-  const facts = { path: content.path, have: toHex(found), need: toHex(content.hash) }
-  const text = `the blocks of ${JSON.stringify(content.path)} do not make the listed file`
-  throw new OtaError('HASH_MISMATCH', text, { facts })
+/** Throws `HASH_MISMATCH` unless `actual` is the hash in the signed manifest (S31, S43). */
+export function checkHash(content: Content, actual: Bytes): void {
+  if (equal(content.hash, actual)) return
+  const facts = { path: content.path, have: toHex(actual), need: toHex(content.hash) }
+  const message = `the blocks of ${JSON.stringify(content.path)} do not match the manifest`
+  throw new OtaError('HASH_MISMATCH', message, { facts })
 }

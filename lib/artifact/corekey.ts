@@ -3,10 +3,10 @@ import { alloc, concat, fromHex, type Bytes } from '../base/bytes.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 
-/** Hypercore's domain tag of manifests, the fourth of its namespace `hypercore`. */
+/** Hypercore's domain tag for manifests (the fourth entry of its `hypercore` namespace). */
 const manifestTag = fromHex('e64b7108eacce47cfc61ac850568f55f8b15b82ec5ed78c4ec597b036e2a1498')
 
-/** A node of hypercore's flat tree: leaf i at 2i, its parents between. */
+/** A node of hypercore's flat tree. Leaf i has index 2i; parents have the odd indices. */
 export interface TreeNode {
   readonly index: number
   readonly size: number
@@ -14,8 +14,8 @@ export interface TreeNode {
 }
 
 /**
- * The key of a static core from its blocks alone, nothing stored: hypercore's flat Merkle tree and
- * the hash of its static manifest. `test/contract` holds it equal to hypercore's own.
+ * Computes the key of a static core from its blocks without storing them, by reproducing
+ * hypercore's Merkle tree and manifest hash. `test/contract` compares the result with hypercore's.
  */
 export class CoreHasher {
   readonly #roots: TreeNode[] = []
@@ -26,7 +26,7 @@ export class CoreHasher {
     return this.pushLeaf(leafHash(block), block.byteLength)
   }
 
-  /** A block known by its leaf hash and size only. */
+  /** Adds a block by its leaf hash and size. */
   pushLeaf(leaf: Bytes, size: number): this {
     let node: TreeNode = { index: 2 * this.#blocks, size, hash: leaf }
     this.#blocks += 1
@@ -40,7 +40,7 @@ export class CoreHasher {
     return this
   }
 
-  /** Hypercore's `treeHash()` at the present length. */
+  /** Equivalent to hypercore's `treeHash()` at the current length. */
   treeHash(): Bytes {
     const parts: Bytes[] = [Uint8Array.of(2)]
     for (const root of this.#roots) parts.push(root.hash, u64(root.index), u64(root.size))
@@ -53,7 +53,7 @@ export class CoreHasher {
   }
 }
 
-/** The node over two neighbours. */
+/** Computes the parent of two sibling nodes. */
 export function parentOf(left: TreeNode, right: TreeNode): TreeNode {
   const size = left.size + right.size
   const index = (left.index + right.index) / 2
@@ -73,12 +73,12 @@ function u64(value: number): Bytes {
   return bytes
 }
 
-/** Version 1, flag "prologue", hash BLAKE2b, quorum 0, no signers: nobody can append or fork it. */
+/** Version 1, prologue flag, BLAKE2b, quorum 0, no signers: the core cannot grow or fork. */
 function staticManifest(treeHash: Bytes, blocks: number): Bytes {
   return concat([Uint8Array.of(1, 2, 0, 0, 0), treeHash, hypercoreUint(blocks)])
 }
 
-/** Integers as hypercore's manifest has them. */
+/** Encodes an integer as in hypercore's manifest. */
 function hypercoreUint(value: number): Bytes {
   assert(value > 0 && value < 2 ** 32, 'a core has between 1 and 2^32 - 1 blocks')
   if (value <= 0xfc) return Uint8Array.of(value)

@@ -1,3 +1,4 @@
+/** Compresses and decompresses chunks and manifests with `node:zlib`. */
 import {
   brotliCompress,
   brotliCompressSync,
@@ -9,8 +10,8 @@ import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 
 /**
- * The door of node:zlib. Encoder 1 is brotli of quality 5, window 22, size hint, generic mode, in
- * one shot: everyone with the files can make the same bytes.
+ * Encoder 1 is one-shot brotli with quality 5, window 22, a size hint and generic mode. The
+ * settings are fixed so that any node can reproduce the same bytes from the files.
  */
 export const encoderId = 1
 
@@ -22,10 +23,9 @@ export interface Packed {
   readonly bytes: Bytes
 }
 
-type Coder = typeof brotliCompress
+type ZlibFunction = typeof brotliCompress
 
-/** One call of zlib as a promise. */
-async function run(coder: Coder, bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
+async function runZlib(coder: ZlibFunction, bytes: Bytes, options: BrotliOptions): Promise<Bytes> {
   return await new Promise<Bytes>((resolve, reject) => {
     coder(bytes, options, (error, out) => {
       if (error === null) resolve(out)
@@ -34,21 +34,20 @@ async function run(coder: Coder, bytes: Bytes, options: BrotliOptions): Promise<
   })
 }
 
-/** Brotli if it saves at least 3 %, else the bytes themselves. */
+/** Compresses with brotli if that saves at least 3%; otherwise returns the input. */
 export type Encode = (raw: Bytes) => Promise<Packed>
 
-/** Encodes on the threads of zlib, so that the event loop goes on. */
+/** Compresses on the thread pool, without blocking the event loop. */
 export async function packBytes(raw: Bytes): Promise<Packed> {
-  return smaller(raw, await run(brotliCompress, raw, optionsFor(raw)))
+  return chooseCodec(raw, await runZlib(brotliCompress, raw, optionsFor(raw)))
 }
 
 /**
- * The same bytes, made at once, for a thread that has nothing else to do: it takes a fifth less
- * processor time, as the next chunk finds the tables of the last one in the cache, and no more
- * priority than the thread has.
+ * Same output as `compress`, computed on the calling thread. Meant for workers: it uses about 20%
+ * less CPU, because brotli's tables stay in cache, and it inherits the thread's priority.
  */
 export async function packBytesHere(raw: Bytes): Promise<Packed> {
-  return await Promise.resolve(smaller(raw, brotliCompressSync(raw, optionsFor(raw))))
+  return await Promise.resolve(chooseCodec(raw, brotliCompressSync(raw, optionsFor(raw))))
 }
 
 function optionsFor(raw: Bytes): BrotliOptions {
@@ -58,43 +57,43 @@ function optionsFor(raw: Bytes): BrotliOptions {
     [constants.BROTLI_PARAM_LGWIN]: 22,
     [constants.BROTLI_PARAM_SIZE_HINT]: raw.byteLength
   }
-  // all of it in one piece: each further one costs a call of its own
+  // Use a single output buffer, since each additional one costs a native call.
   return { params, chunkSize: Math.max(64, raw.byteLength) }
 }
 
-function smaller(raw: Bytes, out: Bytes): Packed {
-  const saves = 100 * out.byteLength <= 97 * raw.byteLength
-  return saves ? { codec: 1, bytes: out } : { codec: 0, bytes: raw }
+function chooseCodec(raw: Bytes, out: Bytes): Packed {
+  const savesEnough = 100 * out.byteLength <= 97 * raw.byteLength
+  return savesEnough ? { codec: 1, bytes: out } : { codec: 0, bytes: raw }
 }
 
 /**
- * Exactly `rawSize` bytes again, else `LENGTH_EXCEEDED`: 256 MiB of zeros are a stream of 421
- * bytes, so the output is bounded before it exists (S32). `what` names the thing in the sentence.
+ * Decompresses to exactly `rawSize` bytes or throws `LENGTH_EXCEEDED`. The output is capped in
+ * advance, because 421 bytes can expand to 256 MiB (S32). `label` names the data in errors.
  */
 export async function unpackBytes(
   packed: Bytes,
   codec: Codec,
   rawSize: number,
-  what: string
+  label: string
 ): Promise<Bytes> {
-  const raw = codec === 0 ? packed : await inflate(packed, rawSize, what)
-  if (raw.byteLength !== rawSize) throw wrongLength(what, rawSize, raw.byteLength)
+  const raw = codec === 0 ? packed : await inflate(packed, rawSize, label)
+  if (raw.byteLength !== rawSize) throw lengthError(label, rawSize, raw.byteLength)
   return raw
 }
 
-async function inflate(packed: Bytes, rawSize: number, what: string): Promise<Bytes> {
+async function inflate(packed: Bytes, rawSize: number, label: string): Promise<Bytes> {
   try {
-    // one buffer of the right size, and one byte more for it to be seen that there is no more
+    // The extra byte lets zlib detect the end without allocating a second buffer.
     const chunkSize = Math.max(64, rawSize + 1)
-    return await run(brotliDecompress, packed, { maxOutputLength: rawSize, chunkSize })
+    return await runZlib(brotliDecompress, packed, { maxOutputLength: rawSize, chunkSize })
   } catch (cause) {
-    if (cause instanceof RangeError) throw wrongLength(what, rawSize, null, cause)
-    throw new OtaError('HASH_MISMATCH', `${what} is not a brotli stream`, { cause })
+    if (cause instanceof RangeError) throw lengthError(label, rawSize, null, cause)
+    throw new OtaError('HASH_MISMATCH', `${label} is not a brotli stream`, { cause })
   }
 }
 
-function wrongLength(what: string, need: number, have: number | null, cause?: unknown): OtaError {
+function lengthError(label: string, need: number, have: number | null, cause?: unknown): OtaError {
   const found = have === null ? 'more' : `${have}`
-  const text = `${what} has ${found} bytes unpacked where ${need} are declared`
-  return new OtaError('LENGTH_EXCEEDED', text, { facts: { need, have }, cause })
+  const message = `${label} has ${found} bytes when decompressed, expected ${need}`
+  return new OtaError('LENGTH_EXCEEDED', message, { facts: { need, have }, cause })
 }

@@ -1,3 +1,4 @@
+/** Encodes and validates the head of a tree core: a prefix, the manifest and the chunk table. */
 import { equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { headBytesMax, manifestBytesMax } from '../base/limits.ts'
@@ -9,33 +10,33 @@ import { sequenceOf, type Sequence } from './sequence.ts'
 import { decodeTable, encodeTable, type Chunk } from './table.ts'
 import { ByteReader, ByteWriter } from './varint.ts'
 
-/** The head is cut into blocks of this size; the last one is shorter. */
+/** Block size of the head. The last block may be shorter. */
 const headBlockBytes = 64 * KIB
 /** Magic, two codecs and four integers of at most eight bytes. */
 const prefixBytesMax = 4 + 2 + 4 * 8
 const magic = fromText('OTC1')
 
-/** What a tree core begins with: its files, and how its chunks make them. */
+/** Lists the files of a tree and how to assemble them from chunks. */
 export interface Head {
   readonly manifest: Manifest
   readonly manifestBytes: Bytes
   readonly sequence: Sequence
   /** In order of first use; chunk i is block `blocks + i` of the core. */
   readonly chunks: readonly Chunk[]
-  /** Chunk indices that, joined, are the content sequence. */
+  /** Chunk indices. Concatenating these chunks gives the content sequence. */
   readonly order: readonly number[]
   readonly blocks: number
   readonly bytes: number
 }
 
-/** The sizes that the first block declares. */
+/** Sizes declared in the first block. */
 interface Prefix {
   readonly codec: Codec
   readonly manifestRaw: number
   readonly manifestPacked: number
   readonly tableBytes: number
   readonly chunkCount: number
-  /** Bytes of the prefix itself. */
+  /** Size of the prefix itself. */
   readonly size: number
 }
 
@@ -71,11 +72,12 @@ export function headBlocks(head: Bytes): Bytes[] {
 }
 
 /**
- * Reads the head of a tree core block by block and holds it against what the release signed, before
- * anything is written. Asks for no block that the signed length does not have.
- *
- * `LENGTH_EXCEEDED`: sizes other than signed (S32). `HASH_MISMATCH`: another tree than signed (S31,
- * S43). `BAD_TREE`: malformed, or against the rules of trees (S33). `UNSUPPORTED`: another encoder.
+ * Reads the head of a tree core and validates it against the signed artifact. Never requests a
+ * block beyond the signed length. Throws:
+ * - `LENGTH_EXCEEDED` if sizes differ from the signed ones (S32)
+ * - `HASH_MISMATCH` if the tree digest differs (S31, S43)
+ * - `BAD_TREE` if the head is malformed or breaks the tree rules (S33)
+ * - `UNSUPPORTED` for an unknown encoder
  */
 export async function readHead(
   artifact: Artifact,
@@ -95,10 +97,10 @@ export async function readHead(
       throw new OtaError('LENGTH_EXCEEDED', `head block ${i} is not ${need} bytes long`, { facts })
     }
   })
-  return await decodeHead(joined(parts, total), artifact)
+  return await decodeHead(joinBlocks(parts, total), artifact)
 }
 
-function joined(parts: readonly Bytes[], total: number): Bytes {
+function joinBlocks(parts: readonly Bytes[], total: number): Bytes {
   const bytes = new Uint8Array(total)
   parts.forEach((part, i) => bytes.set(part, i * headBlockBytes))
   return bytes
@@ -108,8 +110,8 @@ function checkLengths(artifact: Artifact, headBytes: number, blocks: number): vo
   const { tree } = artifact
   if (headBytes > headBytesMax || headBytes > tree.bytes || blocks !== tree.blocks) {
     const facts = { headBytes, blocks, signedBytes: tree.bytes, signedBlocks: tree.blocks }
-    const text = `the tree core declares ${blocks} blocks where ${tree.blocks} are signed`
-    throw new OtaError('LENGTH_EXCEEDED', text, { facts })
+    const message = `the tree core declares ${blocks} blocks, but ${tree.blocks} are signed`
+    throw new OtaError('LENGTH_EXCEEDED', message, { facts })
   }
 }
 
@@ -118,8 +120,8 @@ function decodePrefix(block: Bytes, artifact: Artifact): Prefix {
   if (!equal(reader.bytes(4), magic)) throw reader.broken('does not begin with "OTC1"')
   const encoder = reader.u8()
   if (encoder !== encoderId) {
-    const text = `the tree core is made by encoder ${encoder}, known is ${encoderId}`
-    throw new OtaError('UNSUPPORTED', text, { facts: { encoder } })
+    const message = `the tree core uses encoder ${encoder}; only ${encoderId} is supported`
+    throw new OtaError('UNSUPPORTED', message, { facts: { encoder } })
   }
   const codec = reader.u8()
   if (codec !== 0 && codec !== 1) throw reader.broken(`has the unknown codec ${codec}`)
@@ -128,24 +130,24 @@ function decodePrefix(block: Bytes, artifact: Artifact): Prefix {
   const tableBytes = reader.varint(headBytesMax)
   const chunkCount = reader.varint(artifact.tree.blocks)
   if (codec === 0 && manifestRaw !== manifestPacked) {
-    throw reader.broken('has a raw manifest of two lengths')
+    throw reader.broken('declares two different lengths for an uncompressed manifest')
   }
   return { codec, manifestRaw, manifestPacked, tableBytes, chunkCount, size: reader.at }
 }
 
-/** Reads a whole head; errors as of `readHead`. */
+/** Decodes a complete head. Throws the same errors as `readHead`. */
 export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<Head> {
   const prefix = decodePrefix(bytes, artifact)
   const total = prefix.size + prefix.manifestPacked + prefix.tableBytes
   const blocks = Math.ceil(total / headBlockBytes)
   checkLengths(artifact, total, blocks + prefix.chunkCount)
   if (bytes.byteLength !== total) {
-    const text = `the head has ${bytes.byteLength} bytes where it declares ${total}`
-    throw new OtaError('LENGTH_EXCEEDED', text)
+    const message = `the head has ${bytes.byteLength} bytes but declares ${total}`
+    throw new OtaError('LENGTH_EXCEEDED', message)
   }
   const packed = bytes.subarray(prefix.size, prefix.size + prefix.manifestPacked)
   const manifestBytes = await unpackManifest(packed, prefix, artifact)
-  // design 2: the signed digest alone says what the tree is (S43); then its own rules (S33).
+  // The manifest matches the signed digest (S43). Now check the tree rules (S33).
   const manifest = decodeManifest(manifestBytes, artifact.platform)
   checkTotals(manifest, artifact)
   const sequence = sequenceOf(manifest)
@@ -157,17 +159,17 @@ export async function decodeHead(bytes: Bytes, artifact: Artifact): Promise<Head
 async function unpackManifest(packed: Bytes, prefix: Prefix, artifact: Artifact): Promise<Bytes> {
   if (prefix.manifestRaw > manifestRawMax(artifact)) {
     const facts = { have: prefix.manifestRaw, need: manifestRawMax(artifact) }
-    const text = `the manifest declares ${prefix.manifestRaw} bytes, more than its entries can need`
-    throw new OtaError('LENGTH_EXCEEDED', text, { facts })
+    const message = `the manifest declares ${prefix.manifestRaw} bytes, too many for its entries`
+    throw new OtaError('LENGTH_EXCEEDED', message, { facts })
   }
   const raw = await unpackBytes(packed, prefix.codec, prefix.manifestRaw, 'the manifest')
   if (!equal(treeDigest(raw), artifact.treeDigest)) {
-    throw new OtaError('HASH_MISMATCH', 'the manifest is not that of the signed tree digest')
+    throw new OtaError('HASH_MISMATCH', 'the manifest does not match the signed tree digest')
   }
   return raw
 }
 
-/** An entry has at most its type, two texts of 512 bytes, their lengths, or a size and a hash. */
+/** The largest entry is a link: a type byte and two length-prefixed paths of 512 bytes. */
 function manifestRawMax(artifact: Artifact): number {
   return Math.min(manifestBytesMax, 16 + artifact.entries * 1_030)
 }
@@ -176,7 +178,7 @@ function checkTotals(manifest: Manifest, artifact: Artifact): void {
   const [entries, bytes] = [manifest.entries.length, bytesOf(manifest)]
   if (entries !== artifact.entries || bytes !== artifact.bytes) {
     const facts = { entries, bytes, signedEntries: artifact.entries, signedBytes: artifact.bytes }
-    const text = `the tree has ${entries} entries and ${bytes} bytes, signed are others`
-    throw new OtaError('BAD_TREE', text, { facts })
+    const message = `the tree has ${entries} entries and ${bytes} bytes, not the signed totals`
+    throw new OtaError('BAD_TREE', message, { facts })
   }
 }

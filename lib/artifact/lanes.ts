@@ -1,58 +1,60 @@
 /**
- * Deeds at one time. Waiting for a disk to sync is most of what a tree of many files costs; a
- * thread of the pool is left over for whatever else the process does.
+ * Concurrency hides disk sync latency, which dominates for trees with many files. Three tasks leave
+ * one libuv thread free for other work.
  */
-const lanesMax = 3
+const maxConcurrency = 3
 
-/** Runs a few deeds beside each other, each of which may take memory of its own. */
+/** Runs a few tasks concurrently. `start` applies back-pressure, which bounds memory use. */
 export class Lanes {
   readonly #running = new Set<Promise<void>>()
-  #failed: { readonly error: unknown } | null = null
+  #failure: { readonly error: unknown } | null = null
 
-  /** Starts a deed as soon as a lane is free; throws what an earlier one threw. */
-  async start(deed: () => Promise<void>): Promise<void> {
-    while (this.#running.size >= lanesMax) await Promise.race(this.#running)
+  /** Starts a task once a slot is free. Throws if an earlier task failed. */
+  async start(task: () => Promise<void>): Promise<void> {
+    while (this.#running.size >= maxConcurrency) await Promise.race(this.#running)
     this.#throwIfFailed()
-    const running = this.#run(deed).then(() => {
+    const running = this.#run(task).then(() => {
       this.#running.delete(running)
     })
     this.#running.add(running)
   }
 
-  /** Waits for all of them; throws what the first to fail threw. */
+  /** Waits for all tasks, then throws the first failure, if any. */
   async end(): Promise<void> {
     await this.settle()
     this.#throwIfFailed()
   }
 
-  /** Waits until nothing runs any more, and throws nothing. */
+  /** Waits for all tasks. Never throws. */
   async settle(): Promise<void> {
     while (this.#running.size > 0) await Promise.all(this.#running)
   }
 
-  async #run(deed: () => Promise<void>): Promise<void> {
+  async #run(task: () => Promise<void>): Promise<void> {
     try {
-      await deed()
+      await task()
     } catch (error) {
-      this.#failed ??= { error }
+      this.#failure ??= { error }
     }
   }
 
   #throwIfFailed(): void {
-    if (this.#failed !== null) throw this.#failed.error
+    if (this.#failure !== null) throw this.#failure.error
   }
 }
 
-/** Does it to each of them, a few at a time; throws what the first to fail threw, at the end. */
+/**
+ * Runs `task` on each item, a few at a time. Throws the first failure once all tasks have ended.
+ */
 export async function inLanes<T>(
   items: Iterable<T>,
-  deed: (item: T) => Promise<void>
+  task: (item: T) => Promise<void>
 ): Promise<void> {
-  const lanes = new Lanes()
+  const pool = new Lanes()
   try {
-    for (const item of items) await lanes.start(async () => await deed(item))
-    await lanes.end()
+    for (const item of items) await pool.start(async () => await task(item))
+    await pool.end()
   } finally {
-    await lanes.settle()
+    await pool.settle()
   }
 }

@@ -11,35 +11,32 @@ interface LocalTree {
   readonly sequence: Sequence
 }
 
-interface Place {
+interface ChunkLocation {
   readonly tree: LocalTree
   readonly start: number
 }
 
-/** A file of a local tree whose content was hashed in this run. */
+/** A file in a local tree, hashed during this run. */
 export interface LocalFile {
   readonly path: string
   readonly size: number
 }
 
 /**
- * What the local trees hold, found by hash: contents, and chunks where contents are not enough. A
- * chunk found here is a guess by eight bytes; the file hash it ends in is the proof.
+ * Indexes the files and chunks of local trees by hash so they can be reused. Chunks match on only
+ * eight bytes of hash, so callers must verify the hash of the assembled file.
  */
 export class LocalTrees {
   readonly #disk: Disk
   readonly #trees: LocalTree[] = []
   readonly #contents = new Map<string, LocalFile>()
-  #chunks: Map<string, Place> | null = null
+  #chunks: Map<string, ChunkLocation> | null = null
 
   private constructor(disk: Disk) {
     this.#disk = disk
   }
 
-  /**
-   * Hashes every file of `folders`. A folder that is missing or no tree is passed over: reuse is a
-   * saving, never a need.
-   */
+  /** Hashes every file in `folders`. Skips missing or invalid folders, since reuse is optional. */
   static async open(disk: Disk, folders: readonly string[]): Promise<LocalTrees> {
     const trees = new LocalTrees(disk)
     for (const folder of folders) await trees.#add(folder)
@@ -47,7 +44,7 @@ export class LocalTrees {
   }
 
   async #add(folder: string): Promise<void> {
-    const manifest = await ifUsable(scanTree(this.#disk, folder))
+    const manifest = await nullIfUnusable(scanTree(this.#disk, folder))
     if (manifest === null) return
     this.#trees.push({ folder, sequence: sequenceOf(manifest) })
     for (const entry of manifest.entries) {
@@ -61,46 +58,46 @@ export class LocalTrees {
     return this.#contents.get(toHex(contentHash)) ?? null
   }
 
-  /** Cuts the local trees as a publisher would; needed once, before `chunk`. */
+  /** Chunks the local trees as a publisher would. Call before `has` or `readChunk`. */
   async cut(): Promise<void> {
     if (this.#chunks !== null) return
     this.#chunks = new Map()
-    for (const tree of this.#trees) await ifUsable(this.#cutOne(tree, this.#chunks))
+    for (const tree of this.#trees) await nullIfUnusable(this.#indexTree(tree, this.#chunks))
   }
 
-  async #cutOne(tree: LocalTree, chunks: Map<string, Place>): Promise<void> {
+  async #indexTree(tree: LocalTree, chunks: Map<string, ChunkLocation>): Promise<void> {
     const { folder, sequence } = tree
-    // What is made of these chunks is hashed: one of a file that changed meanwhile does no harm.
+    // No need to verify here: files assembled from these chunks are hashed later.
     const pieces = cutTree(this.#disk, folder, sequence, { isChecked: false })
     for await (const { start, raw } of pieces) {
-      chunks.set(chunkName(raw.byteLength, hash([raw])), { tree, start })
+      chunks.set(chunkKey(raw.byteLength, hash([raw])), { tree, start })
     }
   }
 
   has(chunk: Chunk): boolean {
-    return this.#chunks?.has(chunkName(chunk.rawSize, chunk.hash8)) ?? false
+    return this.#chunks?.has(chunkKey(chunk.rawSize, chunk.hash8)) ?? false
   }
 
   async readChunk(chunk: Chunk): Promise<Bytes | null> {
-    const place = this.#chunks?.get(chunkName(chunk.rawSize, chunk.hash8))
-    if (place === undefined) return null
-    const { tree, start } = place
+    const location = this.#chunks?.get(chunkKey(chunk.rawSize, chunk.hash8))
+    if (location === undefined) return null
+    const { tree, start } = location
     const range = { start, size: chunk.rawSize }
-    return await ifUsable(readSequence(this.#disk, tree.folder, tree.sequence, range))
+    return await nullIfUnusable(readSequence(this.#disk, tree.folder, tree.sequence, range))
   }
 }
 
-function chunkName(size: number, contentHash: Bytes): string {
+function chunkKey(size: number, contentHash: Bytes): string {
   return `${size}:${toHex(contentHash.subarray(0, 8))}`
 }
 
-/** Null where a local tree breaks a rule or cannot be read; everything else is thrown on. */
-async function ifUsable<T>(found: Promise<T>): Promise<T | null> {
+/** Returns null if a local tree is invalid or unreadable. Rethrows other errors. */
+async function nullIfUnusable<T>(operation: Promise<T>): Promise<T | null> {
   try {
-    return await found
+    return await operation
   } catch (error) {
-    const passed = ['BAD_TREE', 'HASH_MISMATCH', 'NO_PERMISSION', 'INTERNAL'] as const
-    if (passed.some((code) => isOtaError(error, code))) return null
+    const ignoredCodes = ['BAD_TREE', 'HASH_MISMATCH', 'NO_PERMISSION', 'INTERNAL'] as const
+    if (ignoredCodes.some((code) => isOtaError(error, code))) return null
     throw error
   }
 }

@@ -1,3 +1,4 @@
+/** The manifest: the canonical file list of a release tree, whose digest identifies the tree. */
 import { compare, copy, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { fileBytesMax, manifestBytesMax, pathBytesMax, treeEntriesMax } from '../base/limits.ts'
@@ -11,7 +12,7 @@ export type TreeEntry =
   | {
       readonly tag: 'file'
       readonly path: string
-      /** The owner-exec bit, all that survives of a mode. */
+      /** The owner-execute bit. No other mode bits are preserved. */
       readonly exec: boolean
       readonly size: number
       /** BLAKE2b-256 of the content. */
@@ -20,7 +21,7 @@ export type TreeEntry =
   | { readonly tag: 'link'; readonly path: string; readonly target: string }
   | { readonly tag: 'folder'; readonly path: string }
 
-/** The entries of a tree in byte order of the whole path; only empty folders are listed. */
+/** Entries sorted by the bytes of their full path. Folders are listed only if empty. */
 export interface Manifest {
   readonly entries: readonly TreeEntry[]
 }
@@ -30,39 +31,39 @@ const version = 1
 const hashAlg = 1
 const digestKey = fromText('upswell/tree-digest/v1')
 
-/** The identity of a tree: keyed BLAKE2b-256 over its manifest bytes. No network id is inside. */
+/** Keyed BLAKE2b-256 of the encoded manifest. Independent of the network id. */
 export function treeDigest(manifestBytes: Bytes): Bytes {
   return hash([manifestBytes], digestKey)
 }
 
-/** Sum of all file sizes; what a release signs as `bytes`. */
+/** Sum of all file sizes. A release signs this as `bytes`. */
 export function bytesOf(manifest: Manifest): number {
   let sum = 0
   for (const entry of manifest.entries) if (entry.tag === 'file') sum += entry.size
   return sum
 }
 
-/** Whether two trees differ in nothing but what lies at `paths`. */
-export function sameBut(one: Manifest, other: Manifest, paths: readonly string[]): boolean {
-  const [a, b] = [one, other].map(({ entries }) =>
+/** Whether two trees are identical apart from the entries at `paths`. */
+export function sameBut(left: Manifest, right: Manifest, paths: readonly string[]): boolean {
+  const [a, b] = [left, right].map(({ entries }) =>
     entries.filter(({ path }) => !paths.includes(path)).toSorted(byPath)
   )
-  return a?.length === b?.length && (a ?? []).every((entry, at) => isSame(entry, b?.[at]))
+  return a?.length === b?.length && (a ?? []).every((entry, index) => isSameEntry(entry, b?.[index]))
 }
 
 function byPath(a: TreeEntry, b: TreeEntry): number {
   return a.path < b.path ? -1 : 1
 }
 
-function isSame(a: TreeEntry, b: TreeEntry | undefined): boolean {
+function isSameEntry(a: TreeEntry, b: TreeEntry | undefined): boolean {
   if (a.path !== b?.path) return false
   if (a.tag === 'file') return b.tag === 'file' && a.exec === b.exec && equal(a.hash, b.hash)
   return a.tag === b.tag && (a.tag !== 'link' || b.tag !== 'link' || a.target === b.target)
 }
 
 /**
- * The only bytes of this tree. Sorts the entries; throws `BAD_TREE` for a tree against the rules of
- * paths and links. `platform` is `platform-arch`, for the names that Windows refuses.
+ * Returns the canonical encoding, with entries sorted. Throws `BAD_TREE` for invalid paths or
+ * links. `platform` (`platform-arch`) enables the Windows name restrictions.
  */
 export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
   const entries = manifest.entries
@@ -94,8 +95,8 @@ export function encodeManifest(manifest: Manifest, platform = ''): Bytes {
 }
 
 /**
- * Reads a manifest strictly: accepted bytes encode to themselves. `UNSUPPORTED` for another version
- * or hash, `BAD_TREE` for everything else that is wrong (S33).
+ * Decodes a manifest, accepting only the canonical encoding. Throws `UNSUPPORTED` for an unknown
+ * version or hash algorithm and `BAD_TREE` for any other problem (S33).
  */
 export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   const reader = new ByteReader(bytes, 'the manifest')
@@ -103,8 +104,8 @@ export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   if (!equal(reader.bytes(4), magic)) throw reader.broken('does not begin with "OTAM"')
   const [foundVersion, foundAlg] = [reader.u8(), reader.u8()]
   if (foundVersion !== version || foundAlg !== hashAlg) {
-    const text = `the manifest has version ${foundVersion} and hash ${foundAlg}, known are 1 and 1`
-    throw new OtaError('UNSUPPORTED', text)
+    const message = `the manifest has version ${foundVersion} and hash ${foundAlg}, expected 1 and 1`
+    throw new OtaError('UNSUPPORTED', message)
   }
   const count = reader.varint(treeEntriesMax)
   const entries: TreeEntry[] = []
@@ -116,14 +117,14 @@ export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
       throw badPath(pathFromBytes(path), 'is listed twice or out of order')
     }
     previous = path
-    entries.push(decodeBody(reader, type, pathFromBytes(path)))
+    entries.push(decodeEntry(reader, type, pathFromBytes(path)))
   }
   reader.end()
   checkTree(entries, platform)
   return { entries }
 }
 
-function decodeBody(reader: ByteReader, type: number, path: string): TreeEntry {
+function decodeEntry(reader: ByteReader, type: number, path: string): TreeEntry {
   switch (type) {
     case 0:
     case 1: {
@@ -139,7 +140,7 @@ function decodeBody(reader: ByteReader, type: number, path: string): TreeEntry {
   }
 }
 
-/** Paths, twins, parents and links; the entries are in order and without duplicates. */
+/** Checks paths, name collisions, parents and links. Entries must be sorted and unique. */
 function checkTree(entries: readonly TreeEntry[], platform: string): void {
   if (entries.length === 0) throw new OtaError('BAD_TREE', 'the tree is empty')
   if (entries.length > treeEntriesMax) {
@@ -154,33 +155,33 @@ function checkTree(entries: readonly TreeEntry[], platform: string): void {
   for (const entry of entries) {
     checkPath(entry.path, platform)
     const folder = entry.path.slice(0, entry.path.lastIndexOf('/') + 1)
-    if (folder !== lastFolder) for (const one of foldersOf(entry.path)) implied(one)
+    if (folder !== lastFolder) for (const parent of foldersOf(entry.path)) addImpliedFolder(parent)
     lastFolder = folder
-    claim(entry.path)
+    registerPath(entry.path)
     names.set(entry.path, entry.tag)
     if (entry.tag === 'link') links.set(entry.path, entry.target)
     if (entry.tag === 'file' && !(entry.size >= 0 && entry.size <= fileBytesMax)) {
       throw badPath(entry.path, `is larger than ${fileBytesMax / GIB} GiB`)
     }
   }
-  // A listed folder is an empty one: as entries ascend, its children come after it and meet it.
+  // Listed folders are known to be empty here: a child would have failed in `addImpliedFolder`.
   checkLinks(links, names)
 
-  /** Takes the path, or refuses its twin: the same name, or one that some file system folds. */
-  function claim(path: string): void {
+  /** Records a path. Throws if it collides with another one after case folding. */
+  function registerPath(path: string): void {
     const key = fold(path)
-    const twin = folded.get(key)
-    if (twin !== undefined) {
-      const text = `and ${JSON.stringify(twin)} are one name to some file systems`
-      throw badPath(path, text, 'rename one of them')
+    const collision = folded.get(key)
+    if (collision !== undefined) {
+      const message = `and ${JSON.stringify(collision)} are the same name on some file systems`
+      throw badPath(path, message, 'rename one of them')
     }
     folded.set(key, path)
   }
 
-  function implied(folder: string): void {
+  function addImpliedFolder(folder: string): void {
     const known = names.get(folder)
     if (known === undefined) {
-      claim(folder)
+      registerPath(folder)
       names.set(folder, 'folder')
       impliedFolders.add(folder)
     } else if (!impliedFolders.has(folder)) {

@@ -9,17 +9,17 @@ import { scanTree } from './scan.ts'
 import { readExactly } from './sequence.ts'
 import { makeFolders, makeLinks, modeOf, openStage, pieceBytes, sealStage } from './stage.ts'
 
-/** What is wanted, and the folder that holds it afterwards, or nothing after an error. */
+/** The expected artifact and the destination folder, which is removed on error. */
 export interface Copying {
   readonly artifact: Artifact
   readonly into: string
 }
 
 /**
- * A tree from the folder of somebody else on this machine, who may be broken or hostile: nothing
- * larger than what was signed is read, no link followed, nothing but files opened, and each byte is
- * hashed as it is written here. It shares no file with that folder. `BAD_TREE` or `HASH_MISMATCH`
- * for what is not the signed tree.
+ * Copies a signed tree from an untrusted folder on this machine. Reads no more than the signed
+ * size, follows no links, opens only regular files and hashes each byte as it is written. The copy
+ * shares no files with the source. Throws `BAD_TREE` or `HASH_MISMATCH` if the folder is not the
+ * signed tree.
  */
 export async function copyTree(
   disk: Disk,
@@ -32,14 +32,14 @@ export async function copyTree(
   if (!equal(digest, artifact.treeDigest)) throw badPath(from, 'is not the signed tree')
   await openStage(disk, into, artifact)
   try {
-    await write(disk, { from, into }, manifest)
+    await writeTree(disk, { from, into }, manifest)
   } catch (error) {
     await disk.remove(into)
     throw error
   }
 }
 
-async function write(
+async function writeTree(
   disk: Disk,
   { from, into }: { readonly from: string; readonly into: string },
   { entries }: Manifest
@@ -49,8 +49,8 @@ async function write(
     if (entry.tag !== 'file') continue
     const at = `${into}/${entry.path}`
     const hash = await copyFile(disk, { from: `${from}/${entry.path}`, at }, entry)
-    // It may have been changed since it was looked at.
-    if (!equal(hash, entry.hash)) throw badPath(`${from}/${entry.path}`, 'changes while it is read')
+    // The file may have changed since the scan.
+    if (!equal(hash, entry.hash)) throw badPath(`${from}/${entry.path}`, 'changed while it was read')
   }
   await makeLinks(disk, into, entries)
   await sealStage(disk, into, entries)
@@ -65,8 +65,8 @@ async function copyFile(
 ): Promise<Bytes> {
   const hasher = new Hasher()
   await disk.create(at, alloc(0), 0o600)
-  for (let done = 0; done < entry.size; done += pieceBytes) {
-    const piece = await readExactly(disk, from, done, Math.min(pieceBytes, entry.size - done))
+  for (let offset = 0; offset < entry.size; offset += pieceBytes) {
+    const piece = await readExactly(disk, from, offset, Math.min(pieceBytes, entry.size - offset))
     hasher.update(piece)
     await disk.append(at, piece)
   }
@@ -74,20 +74,20 @@ async function copyFile(
   return hasher.final()
 }
 
-/** Before anything is opened: neither more entries nor more bytes than were signed. */
-async function checkSize(disk: Disk, top: string, { bytes }: Artifact): Promise<void> {
-  const folders = [top]
-  let [entries, sum] = [0, 0]
+/** Bounds the entry count and total size before any file is opened. */
+async function checkSize(disk: Disk, root: string, { bytes }: Artifact): Promise<void> {
+  const folders = [root]
+  let [entries, totalBytes] = [0, 0]
   for (let folder = folders.pop(); folder !== undefined; folder = folders.pop()) {
     for (const name of await disk.list(folder)) {
       const path = `${folder}/${name}`
       const stat = await disk.stat(path)
       if (stat?.type === 'other') throw badPath(path, 'is neither a file, a folder nor a link')
       if (stat?.type === 'folder') folders.push(path)
-      if (stat?.type === 'file') sum += stat.size
+      if (stat?.type === 'file') totalBytes += stat.size
       entries += 1
-      if (sum > bytes || entries > 2 * treeEntriesMax) {
-        throw badPath(top, 'holds more than was signed')
+      if (totalBytes > bytes || entries > 2 * treeEntriesMax) {
+        throw badPath(root, 'is larger than the signed tree')
       }
     }
   }

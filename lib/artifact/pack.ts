@@ -1,3 +1,4 @@
+/** Packs a folder into the blocks of a tree core. */
 import { copy, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
@@ -11,7 +12,7 @@ import { scanTree } from './scan.ts'
 import { cutTree, readSequence, sequenceOf, type Sequence } from './sequence.ts'
 import type { Chunk } from './table.ts'
 
-/** A folder as it will be released: its identity, its core key, and its blocks on demand. */
+/** A packed folder: its digest, its core key and lazy access to its blocks. */
 export interface Pack {
   readonly manifest: Manifest
   readonly treeDigest: Bytes
@@ -23,13 +24,13 @@ export interface Pack {
   /** Stored size of every block of the core, head first. */
   readonly blockSizes: readonly number[]
   /**
-   * All blocks of the tree core in order, made again from the files. Throws `HASH_MISMATCH` if a
-   * file changed since the first pass.
+   * Regenerates the blocks of the tree core from the files, in order. Throws `HASH_MISMATCH` if a
+   * file has changed since the first pass.
    */
   blocks(): AsyncIterable<Bytes>
 }
 
-/** A distinct chunk as the first pass found it. */
+/** A distinct chunk found in the first pass. */
 interface Leaf {
   readonly chunk: Chunk
   readonly start: number
@@ -38,10 +39,10 @@ interface Leaf {
 }
 
 /**
- * Reads a folder twice at most: this pass hashes, cuts and encodes every file, keeps 32 bytes per
- * chunk and knows the core's key; `blocks` is the second. Equal files give equal bytes, whatever
- * their order, owner or times. Throws `BAD_TREE` with the path for anything no release may carry;
- * `platform` (`platform-arch`) adds what Windows refuses.
+ * Hashes, chunks and compresses every file to compute the core key, keeping only a hash per chunk.
+ * `blocks()` on the result reads the folder a second time. The output does not depend on file
+ * order, ownership or timestamps. Throws `BAD_TREE` with the path of any entry not allowed in a
+ * release. `platform` (`platform-arch`) enables the Windows name restrictions.
  */
 export async function packTree(
   disk: Disk,
@@ -49,7 +50,7 @@ export async function packTree(
   platform = '',
   encode: Encode = packBytes
 ): Promise<Pack> {
-  const manifest = sorted(await scanTree(disk, folder), platform)
+  const manifest = canonicalize(await scanTree(disk, folder), platform)
   const sequence = sequenceOf(manifest.manifest)
   const { leaves, order } = await encodeChunks({ disk, folder, sequence, encode })
   const packed = await encode(manifest.bytes)
@@ -69,16 +70,16 @@ export async function packTree(
       ...headBlocks(head).map((block) => block.byteLength),
       ...leaves.map(({ size }) => size)
     ],
-    blocks: () => blocksOf({ disk, folder, sequence, encode }, head, leaves)
+    blocks: () => generateBlocks({ disk, folder, sequence, encode }, head, leaves)
   }
 }
 
-function sorted(manifest: Manifest, platform: string): { manifest: Manifest; bytes: Bytes } {
+function canonicalize(manifest: Manifest, platform: string): { manifest: Manifest; bytes: Bytes } {
   const bytes = encodeManifest(manifest, platform)
   return { manifest: decodeManifest(bytes, platform), bytes }
 }
 
-interface Source {
+interface PackSource {
   readonly disk: Disk
   readonly folder: string
   readonly sequence: Sequence
@@ -90,16 +91,16 @@ async function encodeChunks({
   folder,
   sequence,
   encode
-}: Source): Promise<{ leaves: Leaf[]; order: number[] }> {
+}: PackSource): Promise<{ leaves: Leaf[]; order: number[] }> {
   const leaves: Leaf[] = []
   const order: number[] = []
-  const known = new Map<string, number>()
+  const indexByHash = new Map<string, number>()
   for await (const { start, raw } of cutTree(disk, folder, sequence)) {
     const id = hash([raw])
-    const again = known.get(toHex(id))
-    order.push(again ?? leaves.length)
-    if (again !== undefined) continue
-    known.set(toHex(id), leaves.length)
+    const existingIndex = indexByHash.get(toHex(id))
+    order.push(existingIndex ?? leaves.length)
+    if (existingIndex !== undefined) continue
+    indexByHash.set(toHex(id), leaves.length)
     const packed = await encode(raw)
     const chunk = { rawSize: raw.byteLength, codec: packed.codec, hash8: copy(id.subarray(0, 8)) }
     const size = packed.bytes.byteLength
@@ -108,8 +109,8 @@ async function encodeChunks({
   return { leaves, order }
 }
 
-async function* blocksOf(
-  source: Source,
+async function* generateBlocks(
+  source: PackSource,
   head: Bytes,
   leaves: readonly Leaf[]
 ): AsyncGenerator<Bytes> {

@@ -1,90 +1,92 @@
+/** Rules that keep the paths in a release tree safe and portable. */
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { pathBytesMax, pathDepthMax, pathPartBytesMax } from '../base/limits.ts'
 
-const devices = new Set(['con', 'prn', 'aux', 'nul'])
-for (let n = 0; n <= 9; n += 1) devices.add(`com${n}`).add(`lpt${n}`)
+const windowsDeviceNames = new Set(['con', 'prn', 'aux', 'nul'])
+for (let n = 0; n <= 9; n += 1) windowsDeviceNames.add(`com${n}`).add(`lpt${n}`)
 
-/** Characters that no platform of ours takes in a name: controls, `\` and `:`. */
+/** Characters rejected on every platform: control characters, `\` and `:`. */
 // oxlint-disable-next-line no-control-regex -- the controls are what is looked for
-const neverInPath = /[\u0000-\u001f\u007f-\u009f\\:]/u
-const apart = 'macOS writes names so: rename it, by hand or with "convmv -f utf8 -t utf8 --nfc"'
-const neverOnWindows = /[<>"|?*]/u
-/** Most paths: one byte a character, and one form. */
-const plainText = /^[\u0020-\u007e]*$/u
+const forbiddenChars = /[\u0000-\u001f\u007f-\u009f\\:]/u
+const nfcHint = 'macOS creates such names: rename it, or run "convmv -f utf8 -t utf8 --nfc"'
+const forbiddenOnWindows = /[<>"|?*]/u
+/** Fast path: printable ASCII has one byte per character and needs no normalisation. */
+const printableAscii = /^[\u0020-\u007e]*$/u
 
-/** The refusal that names the path; quotes are JSON's, so that no control reaches a terminal. */
-export function badPath(path: string, why: string, hint: string | null = null): OtaError {
+/** A `BAD_TREE` error for a path, JSON-quoted to keep control characters out of terminals. */
+export function badPath(path: string, reason: string, hint: string | null = null): OtaError {
   const facts = { path }
-  const text = `${JSON.stringify(path)} ${why}`
+  const text = `${JSON.stringify(path)} ${reason}`
   return new OtaError('BAD_TREE', text, hint === null ? { facts } : { facts, hint })
 }
 
-/** The path that these bytes spell; `BAD_TREE` if they are not UTF-8. */
+/** Decodes a path. Throws `BAD_TREE` if it is not valid UTF-8. */
 export function pathFromBytes(bytes: Bytes): string {
   const path = toText(bytes)
-  const back = fromText(path)
-  if (back.byteLength !== bytes.byteLength || back.some((byte, i) => byte !== bytes[i])) {
+  const reencoded = fromText(path)
+  if (reencoded.byteLength !== bytes.byteLength || reencoded.some((byte, i) => byte !== bytes[i])) {
     throw badPath(path, 'is not UTF-8')
   }
   return path
 }
 
 /**
- * Throws `BAD_TREE` for a path that is not relative, NFC, free of controls and device names, or too
- * long or deep (S33). `platform` is Node's `platform-arch`; `win32-*` refuses more.
+ * Throws `BAD_TREE` unless the path is relative, in NFC, free of control characters and device
+ * names, and within the length and depth limits (S33). `platform` is Node's `platform-arch`;
+ * `win32-*` is stricter.
  */
 export function checkPath(path: string, platform: string): void {
-  const isPlain = plainText.test(path)
-  if (sizeOf(path, isPlain) > pathBytesMax) {
+  const isAscii = printableAscii.test(path)
+  if (utf8Length(path, isAscii) > pathBytesMax) {
     throw badPath(path.slice(0, 64), `is a path of more than ${pathBytesMax} bytes`)
   }
-  if (!isPlain && path.normalize('NFC') !== path) {
-    throw badPath(path, 'has an accent as a character of its own (not normal form C)', apart)
+  if (!isAscii && path.normalize('NFC') !== path) {
+    throw badPath(path, 'has a decomposed character (not Unicode normal form C)', nfcHint)
   }
-  if (neverInPath.test(path)) {
-    const hint = 'some systems take these for something else: rename it'
+  if (forbiddenChars.test(path)) {
+    const hint = 'these characters are special on some systems: rename it'
     throw badPath(path, 'has a control character, a backslash or a colon', hint)
   }
-  if (platform.startsWith('win32') && neverOnWindows.test(path)) {
-    throw badPath(path, 'has a character that Windows refuses')
+  if (platform.startsWith('win32') && forbiddenOnWindows.test(path)) {
+    throw badPath(path, 'has a character that is not allowed on Windows')
   }
   const parts = path.split('/')
   if (parts.length > pathDepthMax) throw badPath(path, `is deeper than ${pathDepthMax} folders`)
-  for (const part of parts) checkPart(path, part, isPlain)
+  for (const part of parts) checkPart(path, part, isAscii)
 }
 
-function sizeOf(text: string, isPlain: boolean): number {
-  return isPlain ? text.length : fromText(text).byteLength
+function utf8Length(text: string, isAscii: boolean): number {
+  return isAscii ? text.length : fromText(text).byteLength
 }
 
-function checkPart(path: string, part: string, isPlain: boolean): void {
-  if (part === '') throw badPath(path, 'has an empty part: it must be relative and plain')
+function checkPart(path: string, part: string, isAscii: boolean): void {
+  if (part === '') throw badPath(path, 'has an empty part: it must be relative and normalised')
   if (part === '.' || part === '..') throw badPath(path, `has the part "${part}"`)
   if (part.endsWith('.') || part.endsWith(' '))
     throw badPath(path, 'has a part ending in dot or space')
-  if (sizeOf(part, isPlain) > pathPartBytesMax) {
+  if (utf8Length(part, isAscii) > pathPartBytesMax) {
     throw badPath(path, `has a part of more than ${pathPartBytesMax} bytes`)
   }
   const dot = part.indexOf('.')
   const base = (dot === -1 ? part : part.slice(0, dot)).toLowerCase()
-  if (devices.has(base)) throw badPath(path, `has the Windows device name "${base}"`)
+  if (windowsDeviceNames.has(base)) throw badPath(path, `has the Windows device name "${base}"`)
 }
 
 /**
- * What two paths share when some file system takes one for the other. Upper case first: ß and ss
- * become one (node-tar CVE-2026-23950).
+ * Case-folds a path so that names a file system may treat as equal compare equal. Upper-casing
+ * first makes ß match ss (node-tar CVE-2026-23950).
  */
 export function fold(path: string): string {
-  if (plainText.test(path)) return path.toLowerCase()
+  if (printableAscii.test(path)) return path.toLowerCase()
   return path.normalize('NFC').toUpperCase().toLowerCase().normalize('NFC')
 }
 
-/** The folders above a path, outermost first: `a/b/c` gives `a`, `a/b`. */
+/** Outermost first: `a/b/c` gives `a` and `a/b`. */
 export function foldersOf(path: string): string[] {
   const folders: string[] = []
-  for (let at = path.indexOf('/'); at !== -1; at = path.indexOf('/', at + 1)) {
-    folders.push(path.slice(0, at))
+  for (let slash = path.indexOf('/'); slash !== -1; slash = path.indexOf('/', slash + 1)) {
+    folders.push(path.slice(0, slash))
   }
   return folders
 }

@@ -1,3 +1,7 @@
+/**
+ * The content sequence is the concatenation of a tree's distinct file contents, in manifest order.
+ * This module builds, reads and chunks it.
+ */
 import { assert } from '../base/assert.ts'
 import { alloc, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -8,9 +12,9 @@ import { hash, Hasher } from '../trust/hash.ts'
 import { closesGroup, cut, groupedBelow } from './chunk.ts'
 import type { Manifest } from './manifest.ts'
 
-/** One distinct, non-empty content at its place in the content sequence. */
+/** A distinct, non-empty file content. */
 export interface Content {
-  /** Where it is first in the tree. */
+  /** The first path with this content. */
   readonly path: string
   readonly size: number
   readonly hash: Bytes
@@ -18,7 +22,6 @@ export interface Content {
   readonly start: number
 }
 
-/** All distinct contents of a tree, one after the other, in manifest order. */
 export interface Sequence {
   readonly contents: readonly Content[]
   readonly size: number
@@ -47,7 +50,7 @@ export function sequenceOf(manifest: Manifest): Sequence {
   return { contents, size }
 }
 
-/** `size` bytes of the sequence from `start`, read from the files in `folder`. */
+/** Reads a range of the sequence from the files in `folder`. */
 export async function readSequence(
   disk: Disk,
   folder: string,
@@ -56,35 +59,34 @@ export async function readSequence(
 ): Promise<Bytes> {
   const raw = alloc(range.size)
   const end = range.start + range.size
-  let at = range.start
-  for (let i = contentAt(sequence, at); at < end; i += 1) {
+  let position = range.start
+  for (let i = contentAt(sequence, position); position < end; i += 1) {
     const content = sequence.contents[i]
     assert(content !== undefined, 'a range lies inside its sequence')
     const next = Math.min(content.start + content.size, end)
-    const part = raw.subarray(at - range.start, next - range.start)
-    await fill(disk, `${folder}/${content.path}`, at - content.start, part)
-    at = next
+    const part = raw.subarray(position - range.start, next - range.start)
+    await fill(disk, `${folder}/${content.path}`, position - content.start, part)
+    position = next
   }
   return raw
 }
 
-/** Index of the content that holds offset `at` (by halves; contents are in order). */
-function contentAt(sequence: Sequence, at: number): number {
+/** Binary search for the content that contains `position`. */
+function contentAt(sequence: Sequence, position: number): number {
   let low = 0
   let high = sequence.contents.length - 1
   while (low < high) {
     const middle = (low + high + 1) >> 1
-    if ((sequence.contents[middle]?.start ?? 0) <= at) low = middle
+    if ((sequence.contents[middle]?.start ?? 0) <= position) low = middle
     else high = middle - 1
   }
   return low
 }
 
 /**
- * Cuts the files of a tree into the pieces of encoder 1, each of which is good until the next one
- * is asked for: all are read into one window. Hashes what it reads: `HASH_MISMATCH` for a file that
- * is no longer what its manifest says. Who proves in the end what is made of the pieces can do
- * without (`isChecked`).
+ * Splits a tree into the chunks of encoder 1. Chunks share one buffer, so each is valid only until
+ * the next is requested. Throws `HASH_MISMATCH` if a file no longer matches the manifest. Callers
+ * that verify the end result can disable that check with `isChecked`.
  */
 export async function* cutTree(
   disk: Disk,
@@ -96,14 +98,14 @@ export async function* cutTree(
   let group: Content[] = []
   let groupSize = 0
   for (const content of sequence.contents) {
-    const small = content.size < groupedBelow
-    if (groupSize > 0 && !small) {
+    const isSmall = content.size < groupedBelow
+    if (groupSize > 0 && !isSmall) {
       yield await readGroup(tree, group)
       group = []
       groupSize = 0
     }
-    if (!small) {
-      yield* cutContent(tree, content)
+    if (!isSmall) {
+      yield* chunkFile(tree, content)
       continue
     }
     group.push(content)
@@ -117,16 +119,16 @@ export async function* cutTree(
   if (groupSize > 0) yield await readGroup(tree, group)
 }
 
-interface Tree {
+interface ChunkingContext {
   readonly disk: Disk
   readonly folder: string
   readonly isChecked: boolean
   readonly window: Bytes
 }
 
-/** Small contents that follow each other, as one piece. */
+/** Reads consecutive small files as one chunk. */
 async function readGroup(
-  { disk, folder, isChecked, window }: Tree,
+  { disk, folder, isChecked, window }: ChunkingContext,
   group: readonly Content[]
 ): Promise<Piece> {
   let end = 0
@@ -139,8 +141,8 @@ async function readGroup(
   return { start: group[0]?.start ?? 0, raw: window.subarray(0, end) }
 }
 
-async function* cutContent(
-  { disk, folder, isChecked, window }: Tree,
+async function* chunkFile(
+  { disk, folder, isChecked, window }: ChunkingContext,
   content: Content
 ): AsyncGenerator<Piece> {
   const path = `${folder}/${content.path}`
@@ -148,12 +150,12 @@ async function* cutContent(
   let from = 0
   let end = 0
   for (let done = 0; done < content.size;) {
-    const left = content.size - done
-    if (end - from < Math.min(chunkBytesMax, left)) {
+    const remaining = content.size - done
+    if (end - from < Math.min(chunkBytesMax, remaining)) {
       window.copyWithin(0, from, end)
       end -= from
       from = 0
-      const more = Math.min(windowBytes, left) - end
+      const more = Math.min(windowBytes, remaining) - end
       await fill(disk, path, done + end, window.subarray(end, end + more))
       end += more
     }
@@ -167,30 +169,30 @@ async function* cutContent(
   if (hasher !== null) checkContent(content, hasher.final())
 }
 
-function checkContent(content: Content, found: Bytes): void {
-  if (equal(content.hash, found)) return
+function checkContent(content: Content, actualHash: Bytes): void {
+  if (equal(content.hash, actualHash)) return
   const facts = { path: content.path }
   throw new OtaError('HASH_MISMATCH', `"${content.path}" changed while it was read`, { facts })
 }
 
-/** Reads a range that must be there; a file that became shorter is `HASH_MISMATCH`. */
+/** Reads exactly `size` bytes. Throws `HASH_MISMATCH` if the file is too short. */
 export async function readExactly(
   disk: Disk,
   path: string,
   offset: number,
   size: number
 ): Promise<Bytes> {
-  return enough(path, offset, size, await disk.readAt(path, offset, size))
+  return requireLength(path, offset, size, await disk.readAt(path, offset, size))
 }
 
-/** The same into memory that is there, all of it. */
+/** Like `readExactly`, but fills an existing buffer. */
 export async function fill(disk: Disk, path: string, offset: number, into: Bytes): Promise<void> {
   const size = into.byteLength
-  const bytes = enough(path, offset, size, await disk.readAt(path, offset, size, into))
+  const bytes = requireLength(path, offset, size, await disk.readAt(path, offset, size, into))
   if (bytes.buffer !== into.buffer) into.set(bytes)
 }
 
-function enough(path: string, offset: number, size: number, bytes: Bytes): Bytes {
+function requireLength(path: string, offset: number, size: number, bytes: Bytes): Bytes {
   if (bytes.byteLength === size) return bytes
   const facts = { path, have: offset + bytes.byteLength, need: offset + size }
   throw new OtaError('HASH_MISMATCH', `"${path}" became shorter while it was read`, { facts })

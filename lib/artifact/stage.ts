@@ -1,3 +1,4 @@
+/** Prepares, fills and seals the folder into which a tree is unpacked. */
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Disk } from '../base/ports.ts'
@@ -9,18 +10,18 @@ import type { TreeEntry } from './manifest.ts'
 import { foldersOf } from './paths.ts'
 import { readExactly } from './sequence.ts'
 
-/** Bytes of a file held before they are written; in each lane, at most. */
+/** Maximum bytes that each task buffers before writing. */
 export const pieceBytes = 4 * MIB
 const fileMode = { false: 0o444, true: 0o555 } as const
 
-/** The mode a file of a version folder ends with. */
+/** The final, read-only mode of an installed file. */
 export function modeOf(entry: { readonly exec: boolean }): number {
   return fileMode[`${entry.exec}`]
 }
 
 /**
- * The folder in which a tree is made: empty at first, its parents there, and with room on the disk.
- * `USAGE` if something is in it, `NO_SPACE` if the tree is more than half of the free disk.
+ * Checks the destination and creates its parents. Throws `USAGE` if it is not empty and `NO_SPACE`
+ * if the tree would take more than half of the free space.
  */
 export async function openStage(disk: Disk, into: string, artifact: Artifact): Promise<void> {
   if ((await disk.list(into)).length > 0) {
@@ -36,7 +37,7 @@ export async function openStage(disk: Disk, into: string, artifact: Artifact): P
     const facts = { have: free, need: artifact.bytes * 2 }
     throw new OtaError(
       'NO_SPACE',
-      `the tree needs ${formatSize(facts.need)} of free disk, ${formatSize(free)} are there`,
+      `the tree needs ${formatSize(facts.need)} of free disk, but ${formatSize(free)} is available`,
       { facts }
     )
   }
@@ -51,7 +52,7 @@ export async function makeFolders(
   for (const folder of allFolders(entries)) await disk.makeFolder(`${into}/${folder}`, 0o700)
 }
 
-/** Links come last, so that no file is ever written through one (S33). */
+/** Call after writing all files, so that no file is written through a link (S33). */
 export async function makeLinks(
   disk: Disk,
   into: string,
@@ -62,7 +63,7 @@ export async function makeLinks(
   }
 }
 
-/** Every folder of a tree, outer ones first. */
+/** Every folder of a tree, parents first. */
 function allFolders(entries: readonly TreeEntry[]): string[] {
   const folders = new Set<string>()
   for (const entry of entries) {
@@ -72,10 +73,7 @@ function allFolders(entries: readonly TreeEntry[]): string[] {
   return [...folders]
 }
 
-/**
- * Syncs every folder and takes its write bit; the top one is left to its owner, who still has to
- * rename it.
- */
+/** Syncs every folder and makes it read-only. The root stays writable so it can be renamed. */
 export async function sealStage(
   disk: Disk,
   into: string,
@@ -88,23 +86,23 @@ export async function sealStage(
   await disk.syncFolder(into)
 }
 
-/** Copies a local file and hashes the copy; false, and nothing there, if it is not the content. */
+/** Copies a file and hashes the copy. On a mismatch, removes the copy and returns false. */
 export async function copyVerified(
   disk: Disk,
-  at: string,
+  destination: string,
   from: string,
   content: { readonly size: number; readonly hash: Bytes; readonly mode: number }
 ): Promise<boolean> {
-  await disk.clone(at, from, content.mode)
-  const stat = await disk.stat(at)
+  await disk.clone(destination, from, content.mode)
+  const stat = await disk.stat(destination)
   if (stat?.size === content.size) {
     const hasher = new Hasher()
-    for (let read = 0; read < content.size; read += pieceBytes) {
-      const size = Math.min(pieceBytes, content.size - read)
-      hasher.update(await readExactly(disk, at, read, size))
+    for (let offset = 0; offset < content.size; offset += pieceBytes) {
+      const size = Math.min(pieceBytes, content.size - offset)
+      hasher.update(await readExactly(disk, destination, offset, size))
     }
     if (equal(hasher.final(), content.hash)) return true
   }
-  await disk.remove(at)
+  await disk.remove(destination)
   return false
 }

@@ -1,3 +1,4 @@
+/** The chunk table in a tree head: the distinct chunks and their run-length encoded order. */
 import { copy, type Bytes } from '../base/bytes.ts'
 import { chunkBytesMax } from '../base/limits.ts'
 import { ByteReader, ByteWriter } from './varint.ts'
@@ -8,7 +9,7 @@ export interface Chunk {
   /** 1 to 262,144. */
   readonly rawSize: number
   readonly codec: Codec
-  /** First 8 bytes of BLAKE2b-256 of the raw chunk: it finds equal chunks and proves nothing. */
+  /** First 8 bytes of the raw chunk's BLAKE2b-256. For lookup only, not for verification. */
   readonly hash8: Bytes
 }
 
@@ -32,9 +33,8 @@ export function encodeTable(chunks: readonly Chunk[], order: readonly number[]):
 }
 
 /**
- * Reads a chunk table whose chunks must make `sequenceSize` bytes. `BAD_TREE` for a chunk of
- * another size than 1 to 262,144, a chunk named before its first use, a run that is not maximal, a
- * sum that is off, or bytes left over.
+ * Decodes a table whose chunks must add up to `sequenceSize`. Throws `BAD_TREE` for an invalid
+ * chunk size, a forward reference, a non-maximal run, a wrong total or trailing bytes.
  */
 export function decodeTable(
   bytes: Bytes,
@@ -42,14 +42,14 @@ export function decodeTable(
   sequenceSize: number
 ): { chunks: Chunk[]; order: number[] } {
   const reader = new ByteReader(bytes, 'the chunk table')
-  // Nine bytes are the least of a chunk: nothing is allocated for a count that cannot be there.
+  // Each chunk takes at least nine bytes. Reject impossible counts before allocating.
   if (chunkCount * 9 > bytes.byteLength) throw reader.broken('is too short for its chunks')
   const chunks: Chunk[] = []
   for (let i = 0; i < chunkCount; i += 1) {
-    const word = reader.varint(chunkBytesMax * 2 + 1)
-    const rawSize = Math.floor(word / 2)
+    const encoded = reader.varint(chunkBytesMax * 2 + 1)
+    const rawSize = Math.floor(encoded / 2)
     if (rawSize === 0) throw reader.broken('has an empty chunk')
-    chunks.push({ rawSize, codec: word % 2 === 0 ? 0 : 1, hash8: copy(reader.bytes(8)) })
+    chunks.push({ rawSize, codec: encoded % 2 === 0 ? 0 : 1, hash8: copy(reader.bytes(8)) })
   }
   const order = new OrderReader(reader, chunks, sequenceSize).read()
   reader.end()
@@ -62,7 +62,7 @@ class OrderReader {
   readonly #reader: ByteReader
   readonly #chunks: readonly Chunk[]
   readonly #size: number
-  #made = 0
+  #produced = 0
   #seen = 0
   #wasRun = false
 
@@ -73,19 +73,19 @@ class OrderReader {
   }
 
   read(): number[] {
-    while (this.#made < this.#size) this.#op(this.#reader.varint())
+    while (this.#produced < this.#size) this.#applyOp(this.#reader.varint())
     if (this.#seen !== this.#chunks.length)
       throw this.#reader.broken('has chunks that no file uses')
     return this.order
   }
 
-  #op(word: number): void {
-    const value = Math.floor(word / 2)
-    if (word % 2 === 1) {
+  #applyOp(encoded: number): void {
+    const value = Math.floor(encoded / 2)
+    if (encoded % 2 === 1) {
       if (value >= this.#seen) {
         throw this.#reader.broken(`uses chunk ${value} again before its first use`)
       }
-      this.#use(value)
+      this.#appendChunk(value)
       this.#wasRun = false
       return
     }
@@ -95,14 +95,14 @@ class OrderReader {
     if (this.#seen + value > this.#chunks.length) {
       throw this.#reader.broken('uses more chunks than it has')
     }
-    for (const end = this.#seen + value; this.#seen < end; this.#seen += 1) this.#use(this.#seen)
+    for (const end = this.#seen + value; this.#seen < end; this.#seen += 1) this.#appendChunk(this.#seen)
     this.#wasRun = true
   }
 
-  #use(index: number): void {
-    this.#made += this.#chunks[index]?.rawSize ?? 0
-    if (this.#made > this.#size) {
-      throw this.#reader.broken('makes more than the files of the manifest')
+  #appendChunk(index: number): void {
+    this.#produced += this.#chunks[index]?.rawSize ?? 0
+    if (this.#produced > this.#size) {
+      throw this.#reader.broken('exceeds the total size of the files in the manifest')
     }
     this.order.push(index)
   }

@@ -1,3 +1,4 @@
+/** Builds a release tree on disk by applying a patch to an older tree. */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { fileBytesMax } from '../base/limits.ts'
@@ -25,7 +26,7 @@ import { scanTree } from './scan.ts'
 import { makeFolders, makeLinks, modeOf, openStage, pieceBytes, sealStage } from './stage.ts'
 import { verifyTree } from './verify.ts'
 
-/** Bytes of a patch, wherever they come from; `size` is declared by the index of its core. */
+/** Random access to a patch. `size` comes from the patch core index. */
 export interface PatchBytes {
   readonly size: number
   read(offset: number, size: number): Promise<Bytes>
@@ -34,41 +35,39 @@ export interface PatchBytes {
 export interface PatchOptions {
   readonly artifact: Artifact
   readonly patch: PatchBytes
-  /** The tree it starts from, which is hashed first; null: from nothing (solid). */
+  /** The base tree, which is verified first. Null for a solid stream. */
   readonly from: { readonly folder: string; readonly treeDigest: Bytes } | null
-  /** Must not exist or be empty; on the same disk as the version folders. */
+  /** Must be absent or empty, and on the same disk as the version folders. */
   readonly into: string
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * Makes the signed tree in `into` from a verified older one and a patch. The manifest is derived,
- * not fetched: only when every content is made does it have its hashes, and then its digest must be
- * the signed one. Memory is bounded by two windows, whatever the tree. On any error `into` is
- * removed again.
+ * Builds the signed tree in `into`. The manifest is derived from the patched files and must match
+ * the signed digest. Memory is bounded by two windows. Removes `into` on error.
  *
- * `PATCH_FAILED`, `BAD_TREE`, `HASH_MISMATCH`: the patch, or the base, is not what it should be;
- * another way is to be taken (S34). `NO_SPACE` and `USAGE` as of `unpackTree`.
+ * Throws `PATCH_FAILED`, `BAD_TREE` or `HASH_MISMATCH` if the patch or base is invalid; the caller
+ * should then try another route (S34). Throws `NO_SPACE` and `USAGE` like `unpackTree`.
  */
 export async function unpackPatch(disk: Disk, options: PatchOptions): Promise<Manifest> {
   const { artifact, into, from } = options
-  const base = await baseOf(disk, from)
+  const base = await verifyBase(disk, from)
   const head = await options.patch.read(0, Math.min(prefixBytesMax, options.patch.size))
-  const prefix = decodePrefix(head)
-  if (!isFor(prefix.from, from?.treeDigest ?? null) || !isFor(prefix.to, artifact.treeDigest)) {
+  const header = decodePrefix(head)
+  if (!isFor(header.from, from?.treeDigest ?? null) || !isFor(header.to, artifact.treeDigest)) {
     throw badPatch('is for another pair of trees')
   }
-  if (prefix.size + payloadSize(prefix) !== options.patch.size) {
-    throw badPatch('has another length than declared')
+  if (header.size + payloadSize(header) !== options.patch.size) {
+    throw badPatch('does not have its declared length')
   }
-  const delta = await streamAt(options.patch, prefix.size, prefix.delta)
+  const delta = await readStream(options.patch, header.size, header.delta)
   const tree = decodeDelta(delta, base)
-  checkTotals(tree, prefix, artifact)
+  checkTotals(tree, header, artifact)
   await openStage(disk, into, artifact)
   options.signal?.throwIfAborted()
   try {
-    const patching = new Patching(disk, options, { base, prefix, tree })
-    const manifest = await patching.run()
+    const unpacker = new PatchUnpacker(disk, options, { base, prefix: header, tree })
+    const manifest = await unpacker.run()
     await sealStage(disk, into, manifest.entries)
     return manifest
   } catch (error) {
@@ -77,124 +76,124 @@ export async function unpackPatch(disk: Disk, options: PatchOptions): Promise<Ma
   }
 }
 
-/** Every file of the base is hashed in this run: a damaged one would spoil the result. */
-async function baseOf(disk: Disk, from: PatchOptions['from']): Promise<Manifest> {
+/** Rehashes the base, since a damaged file would corrupt the result. */
+async function verifyBase(disk: Disk, from: PatchOptions['from']): Promise<Manifest> {
   if (from === null) return { entries: [] }
-  const found = await scanTree(disk, from.folder)
-  if (equal(treeDigest(encodeManifest(found)), from.treeDigest)) return found
-  throw new OtaError('HASH_MISMATCH', `"${from.folder}" is not the tree that the patch starts from`)
+  const scanned = await scanTree(disk, from.folder)
+  if (equal(treeDigest(encodeManifest(scanned)), from.treeDigest)) return scanned
+  throw new OtaError('HASH_MISMATCH', `"${from.folder}" is not the base tree of the patch`)
 }
 
-/** Before the first write: everything that the release signed of sizes and counts (S33). */
+/** Checks the signed sizes and counts before anything is written (S33). */
 function checkTotals(
   { entries, sizes, sources }: NewTree,
-  prefix: PatchPrefix,
+  header: PatchPrefix,
   artifact: Artifact
 ) {
   const target = sizes.reduce((sum, size) => sum + size, 0)
   const source = sources.reduce((sum, { size }) => sum + size, 0)
-  if (target !== prefix.targetSize || source !== prefix.sourceSize) {
-    throw badPatch('declares other sums than its tree delta')
+  if (target !== header.targetSize || source !== header.sourceSize) {
+    throw badPatch('declares sizes that do not match its tree delta')
   }
-  const total = entries.reduce((sum, one) => sum + sizeOf(one, sizes), 0)
+  const total = entries.reduce((sum, item) => sum + entrySize(item, sizes), 0)
   if (entries.length === artifact.entries && total === artifact.bytes) return
-  throw badPatch('makes another number of files or bytes than signed')
+  throw badPatch('does not produce the signed number of files and bytes')
 }
 
-function sizeOf(one: NewTree['entries'][number], sizes: readonly number[]): number {
-  if (one.tag === 'target') return sizes[one.target] ?? fileBytesMax
-  return one.entry.tag === 'file' ? one.entry.size : 0
+function entrySize(item: NewTree['entries'][number], sizes: readonly number[]): number {
+  if (item.tag === 'target') return sizes[item.target] ?? fileBytesMax
+  return item.entry.tag === 'file' ? item.entry.size : 0
 }
 
-async function streamAt(patch: PatchBytes, offset: number, desc: Desc): Promise<Bytes> {
+async function readStream(patch: PatchBytes, offset: number, desc: Desc): Promise<Bytes> {
   return await unpackStream(await patch.read(offset, desc.packedSize), desc)
 }
 
-/** What is long is unpacked while it is written: from nothing, all of a tree is literals. */
-async function literalsAt(
+/** Long literals are streamed: in a solid stream they make up the entire tree. */
+async function openLiterals(
   patch: PatchBytes,
   offset: number,
   desc: Desc
 ): Promise<Literals & { readonly close?: () => void }> {
-  if (desc.rawSize <= heldBytesMax) return heldLiterals(await streamAt(patch, offset, desc))
+  if (desc.rawSize <= heldBytesMax) return heldLiterals(await readStream(patch, offset, desc))
   const read = async (at: number, size: number): Promise<Bytes> =>
     await patch.read(offset + at, size)
   return desc.codec === 0 ? plainLiterals(read, desc.rawSize) : new StreamedLiterals(read, desc)
 }
 
-interface Parts {
+interface DecodedPatch {
   readonly base: Manifest
   readonly prefix: PatchPrefix
   readonly tree: NewTree
 }
 
-/** A target content while it is made: what was made is written from time to time. */
-interface Making {
+/** A target file being written through a buffer. */
+interface OutputFile {
   readonly at: string
   readonly mode: number
   left: number
   readonly hasher: Hasher
-  /** What is not written yet, and how much of it there is. */
+  /** The first `size` bytes have not been flushed yet. */
   held: Uint8Array
   size: number
   isNew: boolean
 }
 
-class Patching {
+class PatchUnpacker {
   readonly #disk: Disk
   readonly #options: PatchOptions
-  readonly #parts: Parts
+  readonly #decoded: DecodedPatch
   readonly #source: Joined
   readonly #hashes: Bytes[] = []
-  /** By target: the first entry that has it, which is where it is written. */
-  readonly #places: readonly TargetEntry[]
+  /** For each target content, the first entry that uses it. It is written to that path. */
+  readonly #targets: readonly TargetEntry[]
   readonly #written = new Set<string>()
-  readonly #lanes = new Lanes()
-  #making: Making | null = null
+  readonly #pool = new Lanes()
+  #currentFile: OutputFile | null = null
 
-  constructor(disk: Disk, options: PatchOptions, parts: Parts) {
+  constructor(disk: Disk, options: PatchOptions, decoded: DecodedPatch) {
     this.#disk = disk
     this.#options = options
-    this.#parts = parts
-    this.#source = new Joined(disk, options.from?.folder ?? '', parts.tree.sources)
-    this.#places = placesOf(parts.tree)
+    this.#decoded = decoded
+    this.#source = new Joined(disk, options.from?.folder ?? '', decoded.tree.sources)
+    this.#targets = firstEntryPerTarget(decoded.tree)
   }
 
   async run(): Promise<Manifest> {
-    const { tree, prefix } = this.#parts
-    const drafts = tree.entries.map((one) =>
-      one.tag === 'known'
-        ? one.entry
-        : { tag: 'file' as const, path: one.path, exec: one.exec, size: 0, hash: noHash }
+    const { tree, prefix: header } = this.#decoded
+    const drafts = tree.entries.map((item) =>
+      item.tag === 'known'
+        ? item.entry
+        : { tag: 'file' as const, path: item.path, exec: item.exec, size: 0, hash: noHash }
     )
-    // rules of paths and links come before the first write; hashes follow when they are known
+    // Validate paths and links before the first write. Hashes are checked once known.
     encodeManifest({ entries: drafts }, this.#platform)
     await makeFolders(this.#disk, this.#options.into, drafts)
     let manifest: Manifest
     try {
-      manifest = await this.#files(prefix)
+      manifest = await this.#writeFiles(header)
     } finally {
-      // whoever removes the folder after an error must not meet a file that comes late
-      await this.#lanes.settle()
+      // Pending writes must not race with removing the folder after an error.
+      await this.#pool.settle()
     }
     await makeLinks(this.#disk, this.#options.into, manifest.entries)
     await verifyTree(this.#disk, this.#options.into, this.#options.artifact, manifest)
     return manifest
   }
 
-  async #files(prefix: PatchPrefix): Promise<Manifest> {
-    let offset = prefix.size + prefix.delta.packedSize
-    for (const window of prefix.windows) offset = await this.#window(window, offset)
-    await this.#skipEmpty()
-    const manifest = complete(this.#parts.tree, this.#hashes)
+  async #writeFiles(header: PatchPrefix): Promise<Manifest> {
+    let offset = header.size + header.delta.packedSize
+    for (const window of header.windows) offset = await this.#applyWindow(window, offset)
+    await this.#createEmptyFiles()
+    const manifest = complete(this.#decoded.tree, this.#hashes)
     const digest = treeDigest(encodeManifest(manifest, this.#platform))
     if (!equal(digest, this.#options.artifact.treeDigest)) {
-      throw new OtaError('PATCH_FAILED', 'the patch makes another tree than the signed one')
+      throw new OtaError('PATCH_FAILED', 'the patch does not produce the signed tree')
     }
-    // contents that come more than once are copied from where they are written
-    await this.#lanes.end()
-    await this.#copies(manifest)
-    await this.#lanes.end()
+    // Finish writing first, because duplicates are copied from the new files.
+    await this.#pool.end()
+    await this.#copyExisting(manifest)
+    await this.#pool.end()
     return manifest
   }
 
@@ -202,13 +201,13 @@ class Patching {
     return this.#options.artifact.platform
   }
 
-  async #window(window: PatchPrefix['windows'][number], from: number): Promise<number> {
+  async #applyWindow(window: PatchPrefix['windows'][number], from: number): Promise<number> {
     const { patch, signal } = this.#options
     let offset = from
     const next = async (desc: Desc): Promise<Bytes> => {
       const at = offset
       offset += desc.packedSize
-      return await streamAt(patch, at, desc)
+      return await readStream(patch, at, desc)
     }
     const streams = {
       targetSize: window.targetSize,
@@ -219,7 +218,7 @@ class Patching {
     }
     const read = async (at: number, size: number): Promise<Bytes> =>
       await this.#source.read(window.source.start + at, size)
-    const extra = await literalsAt(patch, offset, window.extra)
+    const extra = await openLiterals(patch, offset, window.extra)
     try {
       for await (const piece of applyWindow({ ...streams, extra }, read)) {
         signal?.throwIfAborted()
@@ -231,107 +230,107 @@ class Patching {
     return offset + window.extra.packedSize
   }
 
-  /** Pieces go to the contents in order, each written where it is first in the tree. */
+  /** Distributes patched bytes to the target files in order. */
   async #write(piece: Bytes): Promise<void> {
-    for (let at = 0; at < piece.byteLength;) {
-      const making = this.#making ?? (await this.#next())
-      const room = making.held.byteLength - making.size
-      const part = piece.subarray(at, at + Math.min(making.left, room))
-      making.hasher.update(part)
-      making.held.set(part, making.size)
-      making.size += part.byteLength
-      making.left -= part.byteLength
-      at += part.byteLength
-      if (making.left === 0) await this.#finish(making)
-      else if (making.size === making.held.byteLength) await this.#flush(making)
+    for (let offset = 0; offset < piece.byteLength;) {
+      const file = this.#currentFile ?? (await this.#openNextFile())
+      const capacity = file.held.byteLength - file.size
+      const part = piece.subarray(offset, offset + Math.min(file.left, capacity))
+      file.hasher.update(part)
+      file.held.set(part, file.size)
+      file.size += part.byteLength
+      file.left -= part.byteLength
+      offset += part.byteLength
+      if (file.left === 0) await this.#finish(file)
+      else if (file.size === file.held.byteLength) await this.#flush(file)
     }
   }
 
-  async #next(): Promise<Making> {
-    await this.#skipEmpty()
+  async #openNextFile(): Promise<OutputFile> {
+    await this.#createEmptyFiles()
     const index = this.#hashes.length
-    const place = this.#places[index]
-    const left = this.#parts.tree.sizes[index]
-    if (place === undefined || left === undefined) throw badPatch('makes more than its tree has')
-    const at = `${this.#options.into}/${place.path}`
-    this.#written.add(at)
-    const held = new Uint8Array(Math.min(left, pieceBytes))
+    const targetEntry = this.#targets[index]
+    const remaining = this.#decoded.tree.sizes[index]
+    if (targetEntry === undefined || remaining === undefined) throw badPatch('produces too many bytes')
+    const path = `${this.#options.into}/${targetEntry.path}`
+    this.#written.add(path)
+    const buffer = new Uint8Array(Math.min(remaining, pieceBytes))
     const hasher = new Hasher()
-    this.#making = { at, mode: modeOf(place), left, hasher, held, size: 0, isNew: true }
-    return this.#making
+    this.#currentFile = { at: path, mode: modeOf(targetEntry), left: remaining, hasher, held: buffer, size: 0, isNew: true }
+    return this.#currentFile
   }
 
-  async #flush(making: Making): Promise<void> {
-    const bytes = making.held.subarray(0, making.size)
-    if (making.isNew) await this.#disk.create(making.at, bytes, 0o600)
-    else await this.#disk.append(making.at, bytes)
-    making.isNew = false
-    making.size = 0
+  async #flush(file: OutputFile): Promise<void> {
+    const bytes = file.held.subarray(0, file.size)
+    if (file.isNew) await this.#disk.create(file.at, bytes, 0o600)
+    else await this.#disk.append(file.at, bytes)
+    file.isNew = false
+    file.size = 0
   }
 
-  async #finish(making: Making): Promise<void> {
-    const { at, mode, held } = making
-    this.#hashes.push(making.hasher.final())
-    this.#making = null
-    if (making.isNew) {
-      await this.#lanes.start(async () => await this.#disk.create(at, held, mode))
+  async #finish(file: OutputFile): Promise<void> {
+    const { at: path, mode, held: buffer } = file
+    this.#hashes.push(file.hasher.final())
+    this.#currentFile = null
+    if (file.isNew) {
+      await this.#pool.start(async () => await this.#disk.create(path, buffer, mode))
     } else {
-      await this.#flush(making)
-      await this.#disk.chmod(at, mode)
+      await this.#flush(file)
+      await this.#disk.chmod(path, mode)
     }
   }
 
-  /** Contents without a byte need no window. */
-  async #skipEmpty(): Promise<void> {
-    const { sizes } = this.#parts.tree
+  /** Creates empty files, which no window covers. */
+  async #createEmptyFiles(): Promise<void> {
+    const { sizes } = this.#decoded.tree
     for (let index = this.#hashes.length; sizes[index] === 0; index += 1) {
-      const place = this.#places[index]
-      if (place === undefined) throw badPatch('makes more than its tree has')
-      const at = `${this.#options.into}/${place.path}`
-      await this.#disk.create(at, new Uint8Array(0), modeOf(place))
-      this.#written.add(at)
+      const targetEntry = this.#targets[index]
+      if (targetEntry === undefined) throw badPatch('produces too many files')
+      const path = `${this.#options.into}/${targetEntry.path}`
+      await this.#disk.create(path, new Uint8Array(0), modeOf(targetEntry))
+      this.#written.add(path)
       this.#hashes.push(new Hasher().final())
     }
   }
 
-  /** What the old tree has, and contents that are in the new one more than once. */
-  async #copies(manifest: Manifest): Promise<void> {
+  /** Copies unchanged files from the base, and duplicates within the new tree. */
+  async #copyExisting(manifest: Manifest): Promise<void> {
     const folder = this.#options.from?.folder ?? ''
-    const held = new Map<string, string>()
-    for (const entry of this.#parts.base.entries) {
-      if (entry.tag === 'file') held.set(toHex(entry.hash), `${folder}/${entry.path}`)
+    const pathByHash = new Map<string, string>()
+    for (const entry of this.#decoded.base.entries) {
+      if (entry.tag === 'file') pathByHash.set(toHex(entry.hash), `${folder}/${entry.path}`)
     }
-    for (const [index, { path }] of this.#places.entries()) {
-      held.set(toHex(this.#hashes[index] ?? noHash), `${this.#options.into}/${path}`)
+    for (const [index, { path }] of this.#targets.entries()) {
+      pathByHash.set(toHex(this.#hashes[index] ?? noHash), `${this.#options.into}/${path}`)
     }
     for (const entry of manifest.entries) {
       if (entry.tag !== 'file') continue
       this.#options.signal?.throwIfAborted()
-      await this.#lanes.start(async () => await this.#copy(entry, held))
+      await this.#pool.start(async () => await this.#copy(entry, pathByHash))
     }
   }
 
-  async #copy(entry: FileEntry, held: ReadonlyMap<string, string>): Promise<void> {
-    const at = `${this.#options.into}/${entry.path}`
-    const from = held.get(toHex(entry.hash))
-    if (this.#written.has(at)) return
+  async #copy(entry: FileEntry, pathByHash: ReadonlyMap<string, string>): Promise<void> {
+    const path = `${this.#options.into}/${entry.path}`
+    const from = pathByHash.get(toHex(entry.hash))
+    if (this.#written.has(path)) return
     if (entry.size === 0) {
-      await this.#disk.create(at, new Uint8Array(0), modeOf(entry))
+      await this.#disk.create(path, new Uint8Array(0), modeOf(entry))
       return
     }
-    if (from === undefined) throw badPatch('names a content that is nowhere')
-    // hashed in this run before, and again when the whole tree is read from disk
-    await this.#disk.clone(at, from, modeOf(entry))
+    if (from === undefined) throw badPatch('refers to unknown content')
+    // The source was hashed earlier, and `verifyTree` hashes the copy.
+    await this.#disk.clone(path, from, modeOf(entry))
   }
 }
 
 type TargetEntry = Extract<NewTree['entries'][number], { tag: 'target' }>
 
-function placesOf({ entries, sizes }: NewTree): readonly TargetEntry[] {
-  const places: TargetEntry[] = []
-  for (const one of entries) if (one.tag === 'target') places[one.target] ??= one
-  if (places.length !== sizes.length) throw badPatch('makes a content that no file has')
-  return places
+function firstEntryPerTarget({ entries, sizes }: NewTree): readonly TargetEntry[] {
+  const targets: TargetEntry[] = []
+  for (const item of entries) if (item.tag === 'target') targets[item.target] ??= item
+  if (targets.length !== sizes.length) throw badPatch('produces content that no file uses')
+  return targets
 }
 
 const noHash = new Uint8Array(32)

@@ -1,3 +1,4 @@
+/** Builds a release tree on disk from the blocks of its tree core. */
 import { alloc, concat, equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { chunkBytesMax } from '../base/limits.ts'
@@ -23,25 +24,24 @@ import { verifyTree } from './verify.ts'
 
 export interface UnpackOptions {
   readonly artifact: Artifact
-  /** A block of the tree core; only indices below the signed length are asked for. */
+  /** Reads a block of the tree core. Only called with indices below the signed length. */
   readonly readBlock: (index: number) => Promise<Bytes>
-  /** Must not exist or be empty; on the same disk as the version folders. */
+  /** Must be absent or empty, and on the same disk as the version folders. */
   readonly into: string
-  /** Folders of local trees; what they hold is copied, after it was hashed in this run. */
+  /** Local trees whose files and chunks are reused after being hashed. */
   readonly reuse: readonly string[]
-  /** Told once which blocks will be read beside the head, before the first of them is. */
+  /** Called once, before any chunk is read, with the blocks needed in addition to the head. */
   readonly onNeed?: (blocks: readonly number[]) => Promise<void> | void
   readonly signal?: AbortSignal | undefined
 }
 
 /**
- * Makes the signed tree in `into`: head first, all rules before the first write, each file by its
- * hash, then the whole folder read again from disk and its digest compared. Files end as 0444 or
- * 0555 and synced, folders as 0555, but for the top one, which its owner still has to rename. On
- * any error `into` is removed again; nothing in it was executable in place before.
+ * Builds the signed tree in `into`. Validates the head before writing, checks each file's hash,
+ * then rereads the folder and compares its digest. Files are synced and get mode 0444 or 0555.
+ * Folders get 0555, except the root, which the caller still has to rename. Removes `into` on error.
  *
- * Errors as of `readHead` and `verifyTree`, `NO_SPACE` if the tree is more than half of the free
- * disk, `USAGE` if `into` has something in it, and whatever `readBlock` throws.
+ * Throws `NO_SPACE` if the tree would take more than half of the free space, `USAGE` if `into` is
+ * not empty, and the errors of `readHead`, `verifyTree` and `readBlock`.
  */
 export async function unpackTree(disk: Disk, options: UnpackOptions): Promise<Head> {
   const head = await readHead(options.artifact, (index) => boundedRead(options, index))
@@ -50,7 +50,7 @@ export async function unpackTree(disk: Disk, options: UnpackOptions): Promise<He
   const local = await LocalTrees.open(disk, options.reuse)
   try {
     await makeFolders(disk, options.into, head.manifest.entries)
-    await new Unpacking(disk, options, head, local).run()
+    await new TreeUnpacker(disk, options, head, local).run()
     await sealStage(disk, options.into, head.manifest.entries)
   } catch (error) {
     await disk.remove(options.into)
@@ -59,12 +59,12 @@ export async function unpackTree(disk: Disk, options: UnpackOptions): Promise<He
   return head
 }
 
-/** Our own invariant, held at the last door before the network. */
+/** Enforces the signed block count and size on every read. */
 async function boundedRead(options: UnpackOptions, index: number): Promise<Bytes> {
   const { tree } = options.artifact
   if (index >= tree.blocks) {
-    const text = `block ${index} is not one of the ${tree.blocks} that are signed`
-    throw new OtaError('LENGTH_EXCEEDED', text, { facts: { index, blocks: tree.blocks } })
+    const message = `block ${index} is beyond the signed length of ${tree.blocks}`
+    throw new OtaError('LENGTH_EXCEEDED', message, { facts: { index, blocks: tree.blocks } })
   }
   options.signal?.throwIfAborted()
   const block = await options.readBlock(index)
@@ -75,16 +75,16 @@ async function boundedRead(options: UnpackOptions, index: number): Promise<Bytes
   return block
 }
 
-class Unpacking {
+class TreeUnpacker {
   readonly #disk: Disk
   readonly #into: string
   readonly #options: UnpackOptions
   readonly #head: Head
   readonly #local: LocalTrees
   readonly #contents: ContentReader
-  readonly #lanes = new Lanes()
-  /** Where each distinct content lies in `into`, by hash; `#unfinished`: or will in a moment. */
-  readonly #placed = new Map<string, string>()
+  readonly #pool = new Lanes()
+  /** Destination of each distinct content, by hash. Those in `#unfinished` are being written. */
+  readonly #pathByHash = new Map<string, string>()
   readonly #unfinished = new Set<string>()
 
   constructor(disk: Disk, options: UnpackOptions, head: Head, local: LocalTrees) {
@@ -100,10 +100,10 @@ class Unpacking {
   async run(): Promise<void> {
     await this.#plan()
     try {
-      await this.#files()
+      await this.#writeFiles()
     } finally {
-      // whoever removes the folder after an error must not meet a file that comes late
-      await this.#lanes.settle()
+      // Pending writes must not race with removing the folder after an error.
+      await this.#pool.settle()
     }
     await makeLinks(this.#disk, this.#into, this.#head.manifest.entries)
     await verifyTree(this.#disk, this.#into, this.#options.artifact, this.#head.manifest)
@@ -117,99 +117,99 @@ class Unpacking {
     await this.#options.onNeed?.(this.#contents.blocksFor(missing))
   }
 
-  async #files(): Promise<void> {
-    const contents = new Map(this.#head.sequence.contents.map((one) => [toHex(one.hash), one]))
+  async #writeFiles(): Promise<void> {
+    const contents = new Map(this.#head.sequence.contents.map((content) => [toHex(content.hash), content]))
     for (const entry of this.#head.manifest.entries) {
       this.#options.signal?.throwIfAborted()
-      if (entry.tag === 'file') await this.#place(entry, contents.get(toHex(entry.hash)) ?? null)
+      if (entry.tag === 'file') await this.#createFile(entry, contents.get(toHex(entry.hash)) ?? null)
     }
-    await this.#lanes.end()
+    await this.#pool.end()
   }
 
-  /** Chunks are read in order, one file after the other; files are written beside each other. */
-  async #place(entry: Extract<TreeEntry, { tag: 'file' }>, content: Content | null): Promise<void> {
-    const at = `${this.#into}/${entry.path}`
+  /** Chunks are read sequentially, while files are written concurrently. */
+  async #createFile(entry: Extract<TreeEntry, { tag: 'file' }>, content: Content | null): Promise<void> {
+    const path = `${this.#into}/${entry.path}`
     const mode = modeOf(entry)
     if (content === null) {
-      await this.#lanes.start(async () => await this.#disk.create(at, nothing, mode))
+      await this.#pool.start(async () => await this.#disk.create(path, emptyBytes, mode))
       return
     }
     const key = toHex(entry.hash)
-    if (this.#unfinished.has(key)) await this.#lanes.end()
-    const from = this.#placed.get(key) ?? this.#local.content(entry.hash)?.path ?? null
-    this.#placed.set(key, at)
+    if (this.#unfinished.has(key)) await this.#pool.end()
+    const from = this.#pathByHash.get(key) ?? this.#local.content(entry.hash)?.path ?? null
+    this.#pathByHash.set(key, path)
     if (from !== null) {
-      await this.#start(key, async () => {
-        if (await copyVerified(this.#disk, at, from, { ...content, mode })) return
-        await this.#write(at, content, mode)
+      await this.#startWrite(key, async () => {
+        if (await copyVerified(this.#disk, path, from, { ...content, mode })) return
+        await this.#write(path, content, mode)
       })
     } else if (content.size <= pieceBytes) {
-      const bytes = await this.#whole(content)
-      await this.#start(key, async () => await this.#disk.create(at, bytes, mode))
+      const bytes = await this.#readVerified(content)
+      await this.#startWrite(key, async () => await this.#disk.create(path, bytes, mode))
     } else {
-      await this.#write(at, content, mode)
+      await this.#write(path, content, mode)
     }
   }
 
-  async #start(key: string, deed: () => Promise<void>): Promise<void> {
+  async #startWrite(key: string, task: () => Promise<void>): Promise<void> {
     this.#unfinished.add(key)
-    await this.#lanes.start(async () => {
-      await deed()
+    await this.#pool.start(async () => {
+      await task()
       this.#unfinished.delete(key)
     })
   }
 
-  /** From chunks; a wrong hash may come from a local chunk, so the core alone gets a second try. */
-  async #write(at: string, content: Content, mode: number): Promise<void> {
+  /** Writes a file from chunks. A local chunk may be wrong, so a mismatch retries from the core. */
+  async #write(path: string, content: Content, mode: number): Promise<void> {
     if (content.size <= pieceBytes) {
-      await this.#disk.create(at, await this.#whole(content), mode)
+      await this.#disk.create(path, await this.#readVerified(content), mode)
       return
     }
-    if (!equal(await this.#stream(at, content, false), content.hash)) {
-      await this.#disk.remove(at)
-      checkHash(content, await this.#stream(at, content, true))
+    if (!equal(await this.#streamToFile(path, content, false), content.hash)) {
+      await this.#disk.remove(path)
+      checkHash(content, await this.#streamToFile(path, content, true))
     }
-    await this.#disk.chmod(at, mode)
+    await this.#disk.chmod(path, mode)
   }
 
-  /** A content that memory holds, checked before a byte of it is written. */
-  async #whole(content: Content): Promise<Bytes> {
-    const bytes = await this.#joined(content, false)
+  /** Reads a small file into memory and verifies it before it is written. */
+  async #readVerified(content: Content): Promise<Bytes> {
+    const bytes = await this.#readAll(content, false)
     if (equal(hash([bytes]), content.hash)) return bytes
-    const other = await this.#joined(content, true)
-    checkHash(content, hash([other]))
-    return other
+    const fromCore = await this.#readAll(content, true)
+    checkHash(content, hash([fromCore]))
+    return fromCore
   }
 
-  async #joined(content: Content, coreOnly: boolean): Promise<Bytes> {
+  async #readAll(content: Content, coreOnly: boolean): Promise<Bytes> {
     const parts: Bytes[] = []
     for await (const part of this.#contents.read(content, coreOnly)) parts.push(part)
     return parts.length === 1 && parts[0] !== undefined ? parts[0] : concat(parts)
   }
 
-  /** Written as it comes; the hash of what came. */
-  async #stream(at: string, content: Content, coreOnly: boolean): Promise<Bytes> {
+  /** Streams a file to disk and returns the hash of the bytes written. */
+  async #streamToFile(path: string, content: Content, coreOnly: boolean): Promise<Bytes> {
     const hasher = new Hasher()
-    // One buffer for all pieces: memory that is asked for anew costs more than what goes into it.
-    const piece = alloc(Math.min(content.size, pieceBytes + chunkBytesMax))
-    let held = 0
+    // Reuse one buffer, since allocating costs more than filling it.
+    const buffer = alloc(Math.min(content.size, pieceBytes + chunkBytesMax))
+    let buffered = 0
     let isNew = true
     const flush = async (): Promise<void> => {
-      const bytes = piece.subarray(0, held)
-      if (isNew) await this.#disk.create(at, bytes, 0o600)
-      else await this.#disk.append(at, bytes)
+      const bytes = buffer.subarray(0, buffered)
+      if (isNew) await this.#disk.create(path, bytes, 0o600)
+      else await this.#disk.append(path, bytes)
       isNew = false
-      held = 0
+      buffered = 0
     }
     for await (const part of this.#contents.read(content, coreOnly)) {
       hasher.update(part)
-      piece.set(part, held)
-      held += part.byteLength
-      if (held >= pieceBytes) await flush()
+      buffer.set(part, buffered)
+      buffered += part.byteLength
+      if (buffered >= pieceBytes) await flush()
     }
-    if (held > 0) await flush()
+    if (buffered > 0) await flush()
     return hasher.final()
   }
 }
 
-const nothing = new Uint8Array(0)
+const emptyBytes = new Uint8Array(0)

@@ -1,10 +1,8 @@
+/** Binary reader and writer for manifests, tree heads and patches. */
 import { concat, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 
-/**
- * Unsigned LEB128 in its shortest form, up to 2^53 - 1: the integer of trees, heads and patches.
- * It is not the `uint` of statements, which has another layout.
- */
+/** Shortest-form unsigned LEB128, up to 2^53 - 1. Statements use a different integer encoding. */
 function encodeVarint(value: number): Bytes {
   const out: number[] = []
   let rest = value
@@ -33,7 +31,7 @@ export class ByteWriter {
     return this.bytes(encodeVarint(value))
   }
 
-  /** A length, then the bytes. */
+  /** Writes length-prefixed bytes. */
   sized(part: Bytes): this {
     return this.varint(part.byteLength).bytes(part)
   }
@@ -44,51 +42,50 @@ export class ByteWriter {
 }
 
 /**
- * Reads to the last byte. Every shortfall and every integer in another than its shortest form is
- * `BAD_TREE`; `what` names the thing in the sentence.
+ * Throws `BAD_TREE` on truncated input or non-minimal integers. `label` names the data in errors.
  */
 export class ByteReader {
   readonly #bytes: Bytes
-  readonly #what: string
-  #at = 0
+  readonly #label: string
+  #offset = 0
 
-  constructor(bytes: Bytes, what: string) {
+  constructor(bytes: Bytes, label: string) {
     this.#bytes = bytes
-    this.#what = what
+    this.#label = label
   }
 
   get at(): number {
-    return this.#at
+    return this.#offset
   }
 
   get left(): number {
-    return this.#bytes.byteLength - this.#at
+    return this.#bytes.byteLength - this.#offset
   }
 
-  /** The next `size` bytes, a view. */
+  /** Returns a view of the next `size` bytes. */
   bytes(size: number): Bytes {
     if (size > this.left) throw this.broken(`needs ${size} more bytes and has ${this.left}`)
-    const part = this.#bytes.subarray(this.#at, this.#at + size)
-    this.#at += size
+    const part = this.#bytes.subarray(this.#offset, this.#offset + size)
+    this.#offset += size
     return part
   }
 
-  /** Passes over `size` bytes and says where they begin: for loops that a view would cost more. */
+  /** Skips `size` bytes and returns their offset. Avoids allocating a view in hot loops. */
   pass(size: number): number {
     if (size > this.left) throw this.broken(`needs ${size} more bytes and has ${this.left}`)
-    const from = this.#at
-    this.#at += size
+    const from = this.#offset
+    this.#offset += size
     return from
   }
 
   u8(): number {
-    const byte = this.#bytes[this.#at]
+    const byte = this.#bytes[this.#offset]
     if (byte === undefined) throw this.broken('ends early')
-    this.#at += 1
+    this.#offset += 1
     return byte
   }
 
-  /** At most `max`, which is never above 2^53 - 1. */
+  /** Reads an integer of at most `max`, which must not exceed 2^53 - 1. */
   varint(max: number = Number.MAX_SAFE_INTEGER): number {
     let value = 0
     let scale = 1
@@ -109,7 +106,7 @@ export class ByteReader {
     if (this.left > 0) throw this.broken(`has ${this.left} bytes after its end`)
   }
 
-  broken(why: string): OtaError {
-    return new OtaError('BAD_TREE', `${this.#what} ${why}`, { facts: { at: this.#at } })
+  broken(reason: string): OtaError {
+    return new OtaError('BAD_TREE', `${this.#label} ${reason}`, { facts: { at: this.#offset } })
   }
 }

@@ -6,13 +6,13 @@ import { bytesOf, encodeManifest, treeDigest, type Manifest, type TreeEntry } fr
 import { badPath } from './paths.ts'
 import { scanTree } from './scan.ts'
 
-/** What a folder must be, in words of the release. */
+/** The signed properties that a folder must match. */
 export type Expected = Pick<Artifact, 'platform' | 'treeDigest' | 'entries' | 'bytes'>
 
 /**
- * Walks a folder, hashes every file again and compares the tree digest: after unpacking, and before
- * anything of it is executed. `BAD_TREE` for missing, extra or refused entries, `HASH_MISMATCH` for
- * other bytes; the path is named where `manifest` is given.
+ * Rehashes a folder and compares its tree digest. Runs after unpacking and before execution. Throws
+ * `BAD_TREE` for missing, extra or invalid entries and `HASH_MISMATCH` for different content. If
+ * `manifest` is given, the error names the path.
  */
 export async function verifyTree(
   disk: Disk,
@@ -20,39 +20,39 @@ export async function verifyTree(
   expected: Expected,
   manifest: Manifest | null = null
 ): Promise<void> {
-  const found = await scanTree(disk, folder)
-  if (manifest !== null) compareTrees(manifest, found)
-  if (found.entries.length !== expected.entries || bytesOf(found) !== expected.bytes) {
-    const facts = { have: found.entries.length, need: expected.entries }
-    throw new OtaError('BAD_TREE', `"${folder}" has other entries than the signed tree`, { facts })
+  const onDisk = await scanTree(disk, folder)
+  if (manifest !== null) compareTrees(manifest, onDisk)
+  if (onDisk.entries.length !== expected.entries || bytesOf(onDisk) !== expected.bytes) {
+    const facts = { have: onDisk.entries.length, need: expected.entries }
+    throw new OtaError('BAD_TREE', `the entries of "${folder}" differ from the signed tree`, { facts })
   }
-  if (!equal(treeDigest(encodeManifest(found, expected.platform)), expected.treeDigest)) {
+  if (!equal(treeDigest(encodeManifest(onDisk, expected.platform)), expected.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `"${folder}" does not have the signed tree digest`)
   }
 }
 
-function compareTrees(need: Manifest, have: Manifest): void {
-  const found = new Map(have.entries.map((entry) => [entry.path, entry]))
-  for (const entry of need.entries) {
-    const other = found.get(entry.path)
-    if (other === undefined) throw badPath(entry.path, 'is listed and missing on disk')
-    compareEntries(entry, other)
-    found.delete(entry.path)
+function compareTrees(expected: Manifest, actual: Manifest): void {
+  const onDisk = new Map(actual.entries.map((entry) => [entry.path, entry]))
+  for (const entry of expected.entries) {
+    const diskEntry = onDisk.get(entry.path)
+    if (diskEntry === undefined) throw badPath(entry.path, 'is in the manifest but missing on disk')
+    compareEntries(entry, diskEntry)
+    onDisk.delete(entry.path)
   }
-  for (const path of found.keys()) throw badPath(path, 'is on disk and not listed')
+  for (const path of onDisk.keys()) throw badPath(path, 'is on disk but not in the manifest')
 }
 
-function compareEntries(need: TreeEntry, have: TreeEntry): void {
-  if (need.tag === 'file' && have.tag === 'file') {
-    if (need.exec !== have.exec) throw badPath(need.path, 'has another executable bit than listed')
-    if (need.size === have.size && equal(need.hash, have.hash)) return
-    const facts = { path: need.path }
-    const text = `${JSON.stringify(need.path)} has other bytes on disk than listed`
-    throw new OtaError('HASH_MISMATCH', text, { facts })
+function compareEntries(expected: TreeEntry, actual: TreeEntry): void {
+  if (expected.tag === 'file' && actual.tag === 'file') {
+    if (expected.exec !== actual.exec) throw badPath(expected.path, 'has the wrong executable bit')
+    if (expected.size === actual.size && equal(expected.hash, actual.hash)) return
+    const facts = { path: expected.path }
+    const message = `the content of ${JSON.stringify(expected.path)} does not match the manifest`
+    throw new OtaError('HASH_MISMATCH', message, { facts })
   }
-  if (need.tag !== have.tag)
-    throw badPath(need.path, `is a ${have.tag} where a ${need.tag} is listed`)
-  if (need.tag === 'link' && have.tag === 'link' && need.target !== have.target) {
-    throw badPath(need.path, 'is a link with another target than listed')
+  if (expected.tag !== actual.tag)
+    throw badPath(expected.path, `is a ${actual.tag}, expected a ${expected.tag}`)
+  if (expected.tag === 'link' && actual.tag === 'link' && expected.target !== actual.target) {
+    throw badPath(expected.path, 'is a link with the wrong target')
   }
 }

@@ -3,26 +3,25 @@ import { packTree, type Pack } from './pack.ts'
 import { unpackTree, type UnpackOptions } from './unpack.ts'
 import { unpackPatch, type PatchOptions } from './unpack-patch.ts'
 
-/** A tree that lies in a folder, and how much it is. */
 export interface TreeToPack {
   readonly folder: string
   readonly platform: string
-  /** Sum of its files. */
+  /** Sum of file sizes. */
   readonly bytes: number
 }
 
 /**
- * What is heavy on trees: hashes, brotli, patches. Done here, or beside the loop of the process so
- * that a node goes on to answer; what comes of it, and what is thrown, is the same.
+ * CPU-heavy tree operations: hashing, compression and patching. They can run in a worker thread to
+ * keep the node responsive, with the same results and errors.
  */
 export interface TreeWork {
   unpackTree(options: UnpackOptions): Promise<void>
   unpackPatch(options: PatchOptions): Promise<void>
-  /** The pack of a folder, to be used within `use` only. */
+  /** Packs a folder. The pack is valid only during `use`. */
   packed<T>(tree: TreeToPack, use: (pack: Pack) => Promise<T>): Promise<T>
 }
 
-/** Does it in the loop of this process. */
+/** Runs the operations on the current thread. */
 export function workHere(disk: Disk): TreeWork {
   return {
     unpackTree: async (options) => {

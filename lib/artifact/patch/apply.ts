@@ -1,10 +1,11 @@
+/** Applies one window of a patch to its source bytes. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { ByteReader } from '../varint.ts'
 import type { Literals } from './literals.ts'
 import { Pages, type ReadSource } from './pages.ts'
 import { badPatch, unzigzag } from './sink.ts'
 
-/** Unpacked streams of a window; what they make is bounded by `targetSize`. */
+/** The decompressed streams of a window. Their output is bounded by `targetSize`. */
 export interface WindowStreams {
   readonly targetSize: number
   readonly sourceSize: number
@@ -17,9 +18,9 @@ export interface WindowStreams {
 const pieceBytes = 256 * 1_024
 
 /**
- * Makes the bytes of one window, a piece at a time; a piece is overwritten by the next. Every
- * length and place is checked before it is used (C bspatch wrote outside its buffers for want of
- * it), and every stream is consumed to its last byte. Throws `PATCH_FAILED` or `BAD_TREE` (S34).
+ * Yields the target bytes of one window in pieces that reuse a single buffer. Checks every length
+ * and offset before use (missing checks caused overflows in C bspatch) and requires every stream to
+ * be fully consumed. Throws `PATCH_FAILED` or `BAD_TREE` (S34).
  */
 export async function* applyWindow(
   streams: WindowStreams,
@@ -31,64 +32,64 @@ export async function* applyWindow(
   const { targetSize, sourceSize, extra } = streams
   const out = new Uint8Array(pieceBytes)
   const source = new Pages(readSource, sourceSize)
-  let place = 0
-  let made = 0
-  let held = 0
-  while (made < targetSize) {
-    const copy = control.varint(targetSize - made)
-    const literals = control.varint(targetSize - made - copy)
+  let sourceOffset = 0
+  let produced = 0
+  let buffered = 0
+  while (produced < targetSize) {
+    const copy = control.varint(targetSize - produced)
+    const literals = control.varint(targetSize - produced - copy)
     const seek = unzigzag(control.varint())
-    if (copy + literals === 0) throw badPatch('has a step that makes nothing')
-    if (place + copy > sourceSize) throw badPatch('copies from outside its source')
-    const runs = new Runs(zeros, { reader: differences, bytes: streams.differences }, copy)
-    for (let left = copy; left > 0;) {
-      const next = source.next(place, Math.min(left, pieceBytes - held))
-      // Most are at hand: to wait for each would take longer than to copy it.
+    if (copy + literals === 0) throw badPatch('has a step with no output')
+    if (sourceOffset + copy > sourceSize) throw badPatch('copies from outside its source')
+    const runs = new DifferenceRuns(zeros, { reader: differences, bytes: streams.differences }, copy)
+    for (let remaining = copy; remaining > 0;) {
+      const next = source.next(sourceOffset, Math.min(remaining, pieceBytes - buffered))
+      // Most reads are cached, and awaiting would cost more than the copy.
       const part = next instanceof Uint8Array ? next : await next
       const size = part.byteLength
-      out.set(part, held)
-      runs.add(out.subarray(held, held + size))
-      held += size
-      left -= size
-      place += size
-      if (held === pieceBytes) {
+      out.set(part, buffered)
+      runs.add(out.subarray(buffered, buffered + size))
+      buffered += size
+      remaining -= size
+      sourceOffset += size
+      if (buffered === pieceBytes) {
         yield out
-        held = 0
+        buffered = 0
       }
     }
     runs.end()
-    for (let left = literals; left > 0;) {
-      const next = extra.next(Math.min(left, pieceBytes - held))
+    for (let remaining = literals; remaining > 0;) {
+      const next = extra.next(Math.min(remaining, pieceBytes - buffered))
       const part = next instanceof Uint8Array ? next : await next
-      out.set(part, held)
-      held += part.byteLength
-      left -= part.byteLength
-      if (held === pieceBytes) {
+      out.set(part, buffered)
+      buffered += part.byteLength
+      remaining -= part.byteLength
+      if (buffered === pieceBytes) {
         yield out
-        held = 0
+        buffered = 0
       }
     }
-    made += copy + literals
-    place += seek
-    if (place < 0 || place > sourceSize) throw badPatch('moves outside its source')
-    if (made === targetSize && seek !== 0) throw badPatch('moves after its last step')
+    produced += copy + literals
+    sourceOffset += seek
+    if (sourceOffset < 0 || sourceOffset > sourceSize) throw badPatch('seeks outside its source')
+    if (produced === targetSize && seek !== 0) throw badPatch('seeks after its last step')
   }
-  if (held > 0) yield out.subarray(0, held)
+  if (buffered > 0) yield out.subarray(0, buffered)
   for (const reader of [control, zeros, differences]) reader.end()
   await extra.end()
 }
 
-/** Differences where they are passed over, and the bytes they are. */
+/** The differences stream: a reader that tracks the position, and the underlying bytes. */
 interface Differences {
   readonly reader: ByteReader
   readonly bytes: Bytes
 }
 
-/** Adds the differences of one copy to the source bytes, however it is cut into pieces. */
-class Runs {
+/** Adds the differences of one copy operation to its source bytes, across piece boundaries. */
+class DifferenceRuns {
   readonly #zeros: ByteReader
   readonly #differences: Differences
-  #left: number
+  #remaining: number
   #equal = 0
   #different = 0
   #isFirst = true
@@ -96,47 +97,47 @@ class Runs {
   constructor(zeros: ByteReader, differences: Differences, copy: number) {
     this.#zeros = zeros
     this.#differences = differences
-    this.#left = copy
+    this.#remaining = copy
   }
 
   add(piece: Bytes): void {
-    for (let at = 0; at < piece.byteLength;) {
-      if (this.#equal === 0 && this.#different === 0) this.#next()
-      const same = Math.min(this.#equal, piece.byteLength - at)
-      at += same
-      this.#equal -= same
-      const other = Math.min(this.#different, piece.byteLength - at)
-      if (this.#equal > 0 || other === 0) continue
+    for (let offset = 0; offset < piece.byteLength;) {
+      if (this.#equal === 0 && this.#different === 0) this.#readRunPair()
+      const equalBytes = Math.min(this.#equal, piece.byteLength - offset)
+      offset += equalBytes
+      this.#equal -= equalBytes
+      const changedBytes = Math.min(this.#different, piece.byteLength - offset)
+      if (this.#equal > 0 || changedBytes === 0) continue
       const { reader, bytes } = this.#differences
-      const from = reader.pass(other)
-      for (let i = 0; i < other; i += 1) {
+      const from = reader.pass(changedBytes)
+      for (let i = 0; i < changedBytes; i += 1) {
         const add = bytes[from + i] as number
-        if (add === 0) throw badPatch('has a difference of nothing')
-        piece[at + i] = (piece[at + i] as number) + add
+        if (add === 0) throw badPatch('has a zero difference')
+        piece[offset + i] = (piece[offset + i] as number) + add
       }
-      at += other
-      this.#different -= other
+      offset += changedBytes
+      this.#different -= changedBytes
     }
   }
 
-  /** The pairs make exactly the copy. */
+  /** Checks that the runs add up to the length of the copy. */
   end(): void {
-    if (this.#left !== 0 || this.#equal !== 0 || this.#different !== 0) {
-      throw badPatch('has runs that are no copy')
+    if (this.#remaining !== 0 || this.#equal !== 0 || this.#different !== 0) {
+      throw badPatch('has runs that do not match the copy length')
     }
   }
 
-  #next(): void {
-    this.#equal = this.#zeros.varint(this.#left)
-    this.#different = this.#zeros.varint(this.#left - this.#equal)
-    this.#left -= this.#equal + this.#different
+  #readRunPair(): void {
+    this.#equal = this.#zeros.varint(this.#remaining)
+    this.#different = this.#zeros.varint(this.#remaining - this.#equal)
+    this.#remaining -= this.#equal + this.#different
     if (this.#equal === 0 && !this.#isFirst) throw badPatch('has an empty run')
-    if (this.#different === 0 && this.#left > 0) throw badPatch('has an empty run')
+    if (this.#different === 0 && this.#remaining > 0) throw badPatch('has an empty run')
     this.#isFirst = false
   }
 }
 
-/** Whether a patch is for this pair; the prefixes only catch mix-ups. */
+/** Compares a digest with its prefix in the patch header. Catches mix-ups, not tampering. */
 export function isFor(prefix: Bytes, digest: Bytes | null): boolean {
   return equal(prefix, digest === null ? new Uint8Array(8) : digest.subarray(0, 8))
 }

@@ -1,3 +1,4 @@
+/** Tries several sets of alignment parameters and keeps the one that gives the smallest patch. */
 import type { Bytes } from '../../base/bytes.ts'
 import { KIB, MIB } from '../../base/units.ts'
 import { Matches } from './match.ts'
@@ -8,97 +9,97 @@ import { encodeStreams, streamNames, type Streams } from './streams.ts'
 import { suffixArray } from './suffix.ts'
 
 /**
- * Bytes that a new alignment must explain beyond the old one, and how many more for each bit of the
- * move to it.
+ * A new alignment must match `threshold` more bytes than the current one, plus `perBit` for each
+ * bit of the seek distance.
  */
-interface Choice {
+interface AlignmentParams {
   readonly threshold: number
   readonly perBit: number
 }
 
-type Choices = readonly [Choice, ...Choice[]]
+type Candidates = readonly [AlignmentParams, ...AlignmentParams[]]
 
-/** The best for every large program so far; in a sample moves weigh more, and speak against it. */
-const forLargePrograms: Choices = [{ threshold: 2, perBit: 1 }]
-/** The first also for what is of both, the second for many small files. */
-const forLargeText: Choices = [
+/** Best for every large binary measured. A sample overweights seeks and would not select it. */
+const forLargePrograms: Candidates = [{ threshold: 2, perBit: 1 }]
+/** The first also suits mixed content; the second suits many small files. */
+const forLargeText: Candidates = [
   { threshold: 12, perBit: 2 },
   { threshold: 24, perBit: 3 }
 ]
-/** Programs want to move for little, text for much; of each the usual, then what may be better. */
-const forPrograms: Choices = [
+/** Binaries favour low thresholds and text high ones. Each list starts with the usual best. */
+const forPrograms: Candidates = [
   { threshold: 8, perBit: 1 },
   { threshold: 4, perBit: 2 },
   ...forLargePrograms
 ]
-const forText: Choices = [
+const forText: Candidates = [
   { threshold: 12, perBit: 2 },
   { threshold: 24, perBit: 1 },
   { threshold: 24, perBit: 2 },
   { threshold: 4, perBit: 3 }
 ]
-const usual = { programs: forPrograms, texts: forText }
-const large = { programs: forLargePrograms, texts: forLargeText }
-/** Qualities of brotli to choose with: small streams at the one they are packed with. */
-const exactly = 11
-const quickly = 7
-const exactBytesMost = 256 * KIB
-/** From here on every second suffix is enough: half the time and memory, and hardly a byte more. */
-const halvedFrom = 4 * MIB
-/** A choice is tried on all that is new up to here, on a sample of half as much beyond. */
-const triedBytesMost = 4 * MIB
+const defaultCandidates = { programs: forPrograms, texts: forText }
+const largeCandidates = { programs: forLargePrograms, texts: forLargeText }
+/** Brotli qualities for comparing candidates. Small streams use the final quality. */
+const exactQuality = 11
+const fastQuality = 7
+const maxExactBytes = 256 * KIB
+/** From this size only every second suffix is indexed: half the time and memory at little cost. */
+const sparseIndexMinBytes = 4 * MIB
+/** With more new bytes than this, candidates are compared on a sample of half this size. */
+const defaultMaxTrialBytes = 4 * MIB
 
 /**
- * What makes `target` from `source` in the fewest bytes, of some ways to align the two; beyond
- * `triedMost` new bytes judged by a sample of half as many.
+ * Returns the smallest streams found that produce `target` from `source`. With more than
+ * `maxTrialBytes` new bytes, parameters are chosen on a sample.
  */
 export async function bestOf(
   source: Bytes,
   target: Bytes,
-  triedMost = triedBytesMost
+  maxTrialBytes = defaultMaxTrialBytes
 ): Promise<Streams> {
-  const order = suffixArray(source, source.byteLength < halvedFrom ? 1 : 2)
+  const order = suffixArray(source, source.byteLength < sparseIndexMinBytes ? 1 : 2)
   const matches = new Matches(source, target, order, false)
-  const sample = sampleOf(matches, triedMost)
-  const choices = sample === null ? usual : large
-  const best = await chosen(matches.of(sample ?? target, true), choices)
-  return sample === null ? best.streams : streamsOf(matches, best.choice)
+  const sample = sampleOf(matches, maxTrialBytes)
+  const choices = sample === null ? defaultCandidates : largeCandidates
+  const best = await bestTrial(matches.of(sample ?? target, true), choices)
+  return sample === null ? best.streams : buildStreams(matches, best.choice)
 }
 
-interface Tried {
-  readonly choice: Choice
+interface Trial {
+  readonly choice: AlignmentParams
   readonly streams: Streams
-  /** Packed quickly. */
+  /** Estimated compressed size. */
   readonly size: number
 }
 
-/** Sees whether it is a program or text, parses with each choice for it, and keeps the smallest. */
-async function chosen(
+/** Detects whether the data is binary or text, then tries each parameter set for that kind. */
+async function bestTrial(
   matches: Matches,
-  { programs: [program, ...programs], texts: [text, ...texts] }: Readonly<typeof usual>
-): Promise<Tried> {
-  const asProgram = await tried(matches, program)
-  const asText = await tried(matches, text)
+  { programs: [program, ...programs], texts: [text, ...texts] }: Readonly<typeof defaultCandidates>
+): Promise<Trial> {
+  const asProgram = await runTrial(matches, program)
+  const asText = await runTrial(matches, text)
   const isText = asText.size < asProgram.size
   let best = isText ? asText : asProgram
   for (const choice of isText ? texts : programs) {
-    const other = await tried(matches, choice)
-    if (other.size < best.size) best = other
+    const trial = await runTrial(matches, choice)
+    if (trial.size < best.size) best = trial
   }
   return best
 }
 
-async function tried(matches: Matches, choice: Choice): Promise<Tried> {
-  const streams = streamsOf(matches, choice)
+async function runTrial(matches: Matches, choice: AlignmentParams): Promise<Trial> {
+  const streams = buildStreams(matches, choice)
   const raw = streamNames.reduce((sum, name) => sum + streams[name].byteLength, 0)
   let size = 0
   for (const name of streamNames) {
-    size += await sizeOf(streams[name], raw <= exactBytesMost ? exactly : quickly)
+    size += await sizeOf(streams[name], raw <= maxExactBytes ? exactQuality : fastQuality)
   }
   return { choice, streams, size }
 }
 
-function streamsOf(matches: Matches, { threshold, perBit }: Choice): Streams {
+function buildStreams(matches: Matches, { threshold, perBit }: AlignmentParams): Streams {
   const { source, target } = matches
   return encodeStreams(source, target, parse(matches, threshold, perBit))
 }

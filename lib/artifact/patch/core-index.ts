@@ -1,3 +1,4 @@
+/** The index in block 0 of a patch core, which lists its routes: patches and the solid stream. */
 import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { KIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
@@ -5,20 +6,20 @@ import { badPatch, Sink } from './sink.ts'
 
 const magic = fromText('OPC1')
 const indexBytesMax = 4 * KIB
-/** Routes begin at blocks of this size. */
+/** Block size of a patch core. Each route starts on a block boundary. */
 export const routeBlockBytes = 256 * KIB
 const itemsMax = 9
 
-/** Where a route lies in the patch core. */
+/** Location of a route in the patch core. */
 export interface Place {
   readonly startBlock: number
   readonly bytes: number
-  /** Bits of the decoder window it needs. */
+  /** Required decoder window, in bits. */
   readonly lgwin: number
 }
 
 export type IndexItem =
-  /** `chunkBytes`: what a holder of that base would need of the tree core, head included. */
+  /** `chunkBytes`: tree core bytes that a node with this base would fetch, including the head. */
   | {
       readonly kind: 'patch'
       readonly from: Bytes
@@ -38,14 +39,14 @@ export function encodeIndex(items: readonly IndexItem[]): Bytes {
       out.bytes(item.from)
       out.varint(item.chunkBytes)
     }
-    if (item.kind !== 'base') writePlace(out, item.place)
+    if (item.kind !== 'base') writeLocation(out, item.place)
   }
   return out.done()
 }
 
 /**
- * Reads block 0 of a patch core. Routes lie one after the other and end at the signed number of
- * blocks. Throws `PATCH_FAILED` or `BAD_TREE`.
+ * Decodes block 0 of a patch core. Routes must be contiguous and end at the signed block count.
+ * Throws `PATCH_FAILED` or `BAD_TREE`.
  */
 export function decodeIndex(bytes: Bytes, blocks: number): readonly IndexItem[] {
   if (bytes.byteLength > indexBytesMax) throw badPatch('has an index that is too long')
@@ -54,43 +55,42 @@ export function decodeIndex(bytes: Bytes, blocks: number): readonly IndexItem[] 
   const count = reader.varint(itemsMax)
   if (count === 0) throw badPatch('has an empty index')
   const items: IndexItem[] = []
-  let next = 1
+  let nextBlock = 1
   for (let i = 0; i < count; i += 1) {
     const item = readItem(reader)
     if (item.kind !== 'base') {
-      if (item.place.startBlock !== next) throw badPatch('has routes that do not follow each other')
-      next += blocksOf(item.place.bytes)
+      if (item.place.startBlock !== nextBlock) throw badPatch('has routes that are not contiguous')
+      nextBlock += blocksOf(item.place.bytes)
     }
     items.push(item)
   }
   reader.end()
-  if (next !== blocks) throw badPatch('has other blocks than signed')
+  if (nextBlock !== blocks) throw badPatch('does not have the signed number of blocks')
   return items
 }
 
-/** Blocks that a route of so many bytes fills. */
 export function blocksOf(bytes: number): number {
   return Math.ceil(bytes / routeBlockBytes)
 }
 
 function readItem(reader: ByteReader): IndexItem {
   const kind = reader.u8()
-  if (kind === 1) return { kind: 'solid', place: readPlace(reader) }
+  if (kind === 1) return { kind: 'solid', place: readLocation(reader) }
   if (kind !== 0 && kind !== 2) throw badPatch(`has a route of unknown kind ${kind}`)
   const from = reader.bytes(32)
   const chunkBytes = reader.varint()
   return kind === 2
     ? { kind: 'base', from, chunkBytes }
-    : { kind: 'patch', from, chunkBytes, place: readPlace(reader) }
+    : { kind: 'patch', from, chunkBytes, place: readLocation(reader) }
 }
 
-function writePlace(out: Sink, { startBlock, bytes, lgwin }: Place): void {
+function writeLocation(out: Sink, { startBlock, bytes, lgwin }: Place): void {
   out.varint(startBlock)
   out.varint(bytes)
   out.u8(lgwin)
 }
 
-function readPlace(reader: ByteReader): Place {
+function readLocation(reader: ByteReader): Place {
   const startBlock = reader.varint()
   const bytes = reader.varint()
   const lgwin = reader.u8()

@@ -1,3 +1,7 @@
+/**
+ * Builds the patch core of a release: patches from earlier releases, plus a solid stream (a patch
+ * from the empty tree) for first installs.
+ */
 import type { Bytes } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -13,70 +17,70 @@ import { unpackPatch } from '../unpack-patch.ts'
 import { blocksOf, encodeIndex, routeBlockBytes, type IndexItem } from './core-index.ts'
 import { makePatch, type MakeOptions, type Patch, type TreeAt } from './make.ts'
 
-/** Earlier releases that one patch core serves; the last three pay. */
+/** Maximum number of earlier releases per patch core. Most of the gain is from the last three. */
 export const basesMax = 8
 
-/** What an update from one earlier release costs. */
+/** Download size of an update from one earlier release. */
 export interface BaseCost {
   readonly treeDigest: Bytes
-  /** Bytes of the patch; null where none is carried, because it saves too little. */
+  /** Size of the patch, or null if it saves too little to be included. */
   readonly patchBytes: number | null
-  /** Bytes of the patch that was made, carried or not; null where none came out. */
+  /** Size of the generated patch, included or not. Null if none could be generated. */
   readonly madeBytes: number | null
-  /** Bytes of the tree core that a holder of that release lacks, head included. */
+  /** Tree core bytes that a node with that release lacks, including the head. */
   readonly chunkBytes: number
 }
 
-/** A patch core as it will be released. */
+/** A patch core ready to publish. */
 export interface PatchPack {
   readonly core: CoreRef
   readonly costs: readonly BaseCost[]
-  /** Bytes of the solid stream; null where the chunks are as good. */
+  /** Size of the solid stream, or null if it is no better than chunks. */
   readonly solidBytes: number | null
   blocks(): AsyncIterable<Bytes>
 }
 
 export interface PatchPackOptions {
-  /** The new tree: its folder, and what `packTree` made of it. */
+  /** The new tree and its `packTree` result. */
   readonly to: { readonly folder: string; readonly pack: Pack; readonly platform: string }
   /** Earlier trees, newest first. */
   readonly bases: readonly TreeAt[]
-  /** A folder to prove patches in; it is made, and removed again. */
+  /** Temporary folder for verifying patches. Created and removed as needed. */
   readonly scratch: string
   readonly memoryBytes?: number
-  /** As of `makePatch`. */
+  /** See `makePatch`. */
   readonly quality?: number
-  /** Larger trees go out without a solid stream; 512 MiB unless told. */
+  /** Larger trees get no solid stream. Defaults to 512 MiB. */
   readonly solidMax?: number
   readonly onStep?: (step: PackStep) => void
-  /** As each base is done, also where no patch core comes of it. */
+  /** Called after each base, even if no patch core results. */
   readonly onCost?: (cost: BaseCost) => void
 }
 
-/** What is being made: the patch from the base of that index, or the solid stream. */
+/** Progress on the patch from base `index`, or on the solid stream. */
 export interface PackStep {
   readonly what: 'patch' | 'solid'
   readonly index: number
-  /** Windows done, and how many there are. */
+  /** Windows completed, out of `of`. */
   readonly done: number
   readonly of: number
 }
 
-/** A patch is carried if it is smaller than this share of what chunks cost, in per cent. */
-const patchPays = 80
+/** A patch is included if it is below this percentage of the chunk download. */
+const maxPatchPercent = 80
 /**
- * The solid stream is carried if it is smaller than this share of the tree core, in per mille. Few
- * hold it, so that little is not worth it where a tree is small.
+ * The solid stream is included if it is within this fraction of the tree core. Few peers seed it,
+ * so small trees need a larger saving.
  */
-const solidPays = { small: 900, large: 997 } as const
-const largeFrom = 8 * MIB
-/** Larger trees are not worth hours of brotli: quality 11 makes about 1 MB per second. */
+const maxSolidPerMille = { small: 900, large: 997 } as const
+const largeTreeMinBytes = 8 * MIB
+/** Bounds compression time: brotli quality 11 processes about 1 MB per second. */
 const solidBytesMax = 512 * MIB
 
 /**
- * Patches from earlier trees and from nothing, each proved by making the tree with it, in a static
- * core: index, then the routes in blocks of 256 KiB. Null if nothing pays: then the release has no
- * patch core, and the chunks serve everybody.
+ * Generates the patches, verifies each by applying it, and lays them out as a static core: the
+ * index, then the routes in 256 KiB blocks. Returns null if no patch saves enough, in which case
+ * nodes download chunks.
  */
 export async function packPatches(
   disk: Disk,
@@ -84,42 +88,42 @@ export async function packPatches(
 ): Promise<PatchPack | null> {
   const { pack, folder } = options.to
   const to: TreeAt = { folder, manifest: pack.manifest }
-  const found: { item: Unplaced; bytes: Bytes | null }[] = []
+  const routes: { item: PendingItem; bytes: Bytes | null }[] = []
   const costs: BaseCost[] = []
   for (const [index, base] of options.bases.slice(0, basesMax).entries()) {
     const digest = treeDigest(encodeManifest(base.manifest))
     const chunkBytes = await lackingBytes(disk, options, base)
-    const made = await makePatch(disk, base, to, limits(options, 'patch', index))
-    const patch = await proved(disk, options, base, made)
+    const generated = await makePatch(disk, base, to, patchOptions(options, 'patch', index))
+    const patch = await verifyPatch(disk, options, base, generated)
     const madeBytes = patch?.bytes.byteLength ?? null
-    const pays = patch !== null && 100 * patch.bytes.byteLength < patchPays * chunkBytes
-    const cost = { treeDigest: digest, patchBytes: pays ? madeBytes : null, madeBytes, chunkBytes }
+    const isWorthwhile = patch !== null && 100 * patch.bytes.byteLength < maxPatchPercent * chunkBytes
+    const cost = { treeDigest: digest, patchBytes: isWorthwhile ? madeBytes : null, madeBytes, chunkBytes }
     costs.push(cost)
     options.onCost?.(cost)
-    if (pays)
-      found.push({ item: { kind: 'patch', from: digest, chunkBytes, patch }, bytes: patch.bytes })
-    else found.push({ item: { kind: 'base', from: digest, chunkBytes }, bytes: null })
+    if (isWorthwhile)
+      routes.push({ item: { kind: 'patch', from: digest, chunkBytes, patch }, bytes: patch.bytes })
+    else routes.push({ item: { kind: 'base', from: digest, chunkBytes }, bytes: null })
   }
-  const solid = await solidOf(disk, options, to)
-  if (solid !== null) found.push({ item: { kind: 'solid', patch: solid }, bytes: solid.bytes })
-  if (!found.some(({ bytes }) => bytes !== null)) return null
-  const blocks = blocksOfCore(found)
+  const solid = await makeSolidStream(disk, options, to)
+  if (solid !== null) routes.push({ item: { kind: 'solid', patch: solid }, bytes: solid.bytes })
+  if (!routes.some(({ bytes }) => bytes !== null)) return null
+  const blocks = layOutBlocks(routes)
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
   return {
     core: hasher.core(),
     costs,
     solidBytes: solid?.bytes.byteLength ?? null,
-    blocks: () => streamed(blocks)
+    blocks: () => toAsyncIterable(blocks)
   }
 }
 
-type Unplaced =
+type PendingItem =
   | { kind: 'patch'; from: Bytes; chunkBytes: number; patch: Patch }
   | { kind: 'solid'; patch: Patch }
   | { kind: 'base'; from: Bytes; chunkBytes: number }
 
-function limits(
+function patchOptions(
   { memoryBytes, quality, onStep }: PatchPackOptions,
   what: PackStep['what'],
   index: number
@@ -132,8 +136,8 @@ function limits(
   }
 }
 
-/** A patch goes out only if the tree comes out of it; a maker's fault costs a patch, no release. */
-async function proved(
+/** Returns the patch only if it reproduces the tree, so a generator bug cannot break a release. */
+async function verifyPatch(
   disk: Disk,
   { to, scratch }: PatchPackOptions,
   from: TreeAt | null,
@@ -144,7 +148,7 @@ async function proved(
   const digest = from === null ? null : treeDigest(encodeManifest(from.manifest))
   try {
     await unpackPatch(disk, {
-      artifact: artifactOf(to.pack, to.platform),
+      artifact: toArtifact(to.pack, to.platform),
       patch: {
         size: bytes.byteLength,
         read: async (offset, size) => await Promise.resolve(bytes.subarray(offset, offset + size))
@@ -154,7 +158,7 @@ async function proved(
     })
     return patch
   } catch (error) {
-    // it did not round-trip: chunks serve this base
+    // The patch did not round-trip. Nodes with this base will download chunks.
     if (isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'HASH_MISMATCH')) return null
     throw error
   } finally {
@@ -162,56 +166,56 @@ async function proved(
   }
 }
 
-async function solidOf(disk: Disk, options: PatchPackOptions, to: TreeAt): Promise<Patch | null> {
+async function makeSolidStream(disk: Disk, options: PatchPackOptions, to: TreeAt): Promise<Patch | null> {
   const { pack } = options.to
   if (pack.bytes > (options.solidMax ?? solidBytesMax)) return null
-  const solid = await makePatch(disk, null, to, limits(options, 'solid', 0))
-  const share = solidPays[pack.core.bytes < largeFrom ? 'small' : 'large']
+  const solid = await makePatch(disk, null, to, patchOptions(options, 'solid', 0))
+  const share = maxSolidPerMille[pack.core.bytes < largeTreeMinBytes ? 'small' : 'large']
   if (solid === null || 1_000 * solid.bytes.byteLength > share * pack.core.bytes) return null
-  return await proved(disk, options, null, solid)
+  return await verifyPatch(disk, options, null, solid)
 }
 
-async function readNothing(): Promise<Bytes> {
-  throw new OtaError('INTERNAL', 'a cost is counted without reading a block')
+async function rejectRead(): Promise<Bytes> {
+  throw new OtaError('INTERNAL', 'cost estimation must not read blocks')
 }
 
-/** Bytes of the tree core's blocks that a holder of `base` must fetch, head included. */
+/** Tree core bytes that a node with `base` must fetch, including the head. */
 export async function lackingBytes(
   disk: Disk,
   { to }: Pick<PatchPackOptions, 'to'>,
   base: TreeAt
 ): Promise<number> {
   const { pack, platform } = to
-  const artifact = artifactOf(pack, platform)
+  const artifact = toArtifact(pack, platform)
   const head = await decodeHead(pack.head, artifact)
   const local = await LocalTrees.open(disk, [base.folder])
   const missing = head.sequence.contents.filter(({ hash }) => local.content(hash) === null)
   if (missing.length > 0) await local.cut()
-  const reader = new ContentReader({ artifact, head, local, readBlock: readNothing })
+  const reader = new ContentReader({ artifact, head, local, readBlock: rejectRead })
   const blocks = reader.blocksFor(missing)
   return blocks.reduce((sum, index) => sum + (pack.blockSizes[index] ?? 0), pack.head.byteLength)
 }
 
-function artifactOf(pack: Pack, platform: string): Artifact {
+function toArtifact(pack: Pack, platform: string): Artifact {
   const { treeDigest: digest, entries, bytes, core } = pack
   return { component: '', platform, treeDigest: digest, entries, bytes, tree: core, patch: null }
 }
 
-/** Index and routes, cut into blocks; each route begins a new one. */
-function blocksOfCore(
-  found: readonly { readonly item: Unplaced; readonly bytes: Bytes | null }[]
+/** Splits the index and routes into blocks. Each route starts a new block. */
+function layOutBlocks(
+  routes: readonly { readonly item: PendingItem; readonly bytes: Bytes | null }[]
 ): readonly Bytes[] {
-  let next = 1
-  const items = found.map(({ item }): IndexItem => {
+  let nextBlock = 1
+  const items = routes.map(({ item }): IndexItem => {
     if (item.kind === 'base') return item
     const { bytes, lgwin } = item.patch
-    const place = { startBlock: next, bytes: bytes.byteLength, lgwin }
-    next += blocksOf(bytes.byteLength)
+    const place = { startBlock: nextBlock, bytes: bytes.byteLength, lgwin }
+    nextBlock += blocksOf(bytes.byteLength)
     if (item.kind === 'solid') return { kind: 'solid', place }
     return { kind: 'patch', from: item.from, chunkBytes: item.chunkBytes, place }
   })
   const blocks: Bytes[] = [encodeIndex(items)]
-  for (const { bytes } of found) {
+  for (const { bytes } of routes) {
     if (bytes === null) continue
     for (let at = 0; at < bytes.byteLength; at += routeBlockBytes) {
       blocks.push(bytes.subarray(at, at + routeBlockBytes))
@@ -220,6 +224,6 @@ function blocksOfCore(
   return blocks
 }
 
-async function* streamed(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {
+async function* toAsyncIterable(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {
   yield* await Promise.resolve(blocks)
 }

@@ -1,3 +1,4 @@
+/** Decodes a tree delta: the changes to the file list between two trees. */
 import { compare, concat, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import { fileBytesMax, pathBytesMax, treeEntriesMax } from '../../base/limits.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
@@ -6,7 +7,7 @@ import { ByteReader } from '../varint.ts'
 import { DROP, EDIT, KEEP, PUT, sourcesOf, type FileEntry } from './delta.ts'
 import { badPatch, unzigzag } from './sink.ts'
 
-/** An entry of the new tree; the hash of a target is not known before it is made. */
+/** An entry of the new tree. A target's hash is unknown until its content has been produced. */
 type NewEntry =
   | { readonly tag: 'known'; readonly entry: TreeEntry }
   | {
@@ -16,32 +17,32 @@ type NewEntry =
       readonly target: number
     }
 
-/** What a tree delta says of the new tree. */
+/** The new tree as described by a delta. */
 export interface NewTree {
   readonly entries: readonly NewEntry[]
-  /** Sizes of the contents that have to be made, in order. */
+  /** Sizes of the contents to produce, in order. */
   readonly sizes: readonly number[]
   readonly sources: readonly FileEntry[]
 }
 
 /**
- * Reads a tree delta over the old tree strictly: all of it consumed, paths ascending, every
- * reference to what is there. Throws `PATCH_FAILED` or `BAD_TREE`; the paths themselves are judged
- * when the manifest is complete (S33, S34).
+ * Decodes a delta against the old tree. All input must be consumed, paths must ascend and
+ * references must resolve. Throws `PATCH_FAILED` or `BAD_TREE`. The path rules are checked later,
+ * on the whole manifest (S33, S34).
  */
 export function decodeDelta(bytes: Bytes, from: Manifest): NewTree {
   return new DeltaReader(bytes, from).read()
 }
 
-/** The new manifest, once every target's hash is known. */
+/** Builds the new manifest once the hash of every target is known. */
 export function complete({ entries, sizes }: NewTree, hashes: readonly Bytes[]): Manifest {
   return {
-    entries: entries.map((one): TreeEntry => {
-      if (one.tag === 'known') return one.entry
-      const hash = hashes[one.target]
-      const size = sizes[one.target]
-      if (hash === undefined || size === undefined) throw badPatch('lacks a content')
-      return { tag: 'file', path: one.path, exec: one.exec, size, hash }
+    entries: entries.map((item): TreeEntry => {
+      if (item.tag === 'known') return item.entry
+      const hash = hashes[item.target]
+      const size = sizes[item.target]
+      if (hash === undefined || size === undefined) throw badPatch('is missing the content of a file')
+      return { tag: 'file', path: item.path, exec: item.exec, size, hash }
     })
   }
 }
@@ -52,7 +53,7 @@ class DeltaReader {
   readonly #entries: NewEntry[] = []
   readonly #sizes: number[] = []
   readonly #used = new Set<string>()
-  #at = 0
+  #oldIndex = 0
   #lastPath: Bytes = new Uint8Array(0)
 
   constructor(bytes: Bytes, from: Manifest) {
@@ -61,21 +62,21 @@ class DeltaReader {
   }
 
   read(): NewTree {
-    let last: number | null = null
+    let lastOp: number | null = null
     while (this.#reader.left > 0) {
       const value = this.#reader.varint()
       const op = value % 4
       const count = Math.floor(value / 4)
-      if ((op === KEEP || op === DROP) && (count < 1 || op === last))
+      if ((op === KEEP || op === DROP) && (count < 1 || op === lastOp))
         throw badPatch('repeats an op')
-      if ((op === EDIT || op === PUT) && count !== 0) throw badPatch('has a count where none is')
+      if ((op === EDIT || op === PUT) && count !== 0) throw badPatch('has an unexpected count')
       if (op === KEEP) this.#keep(count)
       else if (op === DROP) this.#skip(count)
       else if (op === EDIT) this.#edit()
       else this.#put()
-      last = op
+      lastOp = op
     }
-    if (this.#at !== this.#from.length) throw badPatch('leaves entries of the old tree over')
+    if (this.#oldIndex !== this.#from.length) throw badPatch('does not cover all entries of the old tree')
     return {
       entries: this.#entries,
       sizes: this.#sizes,
@@ -95,22 +96,22 @@ class DeltaReader {
   }
 
   #take(count: number): readonly TreeEntry[] {
-    if (count > this.#from.length - this.#at) throw badPatch('names more than the old tree has')
-    const taken = this.#from.slice(this.#at, this.#at + count)
-    this.#at += count
+    if (count > this.#from.length - this.#oldIndex) throw badPatch('runs past the end of the old tree')
+    const taken = this.#from.slice(this.#oldIndex, this.#oldIndex + count)
+    this.#oldIndex += count
     return taken
   }
 
   #edit(): void {
     const [old] = this.#take(1)
     const size = (old?.tag === 'file' ? old.size : Number.NaN) + unzigzag(this.#reader.varint())
-    if (old?.tag !== 'file') throw badPatch('edits what is no file')
+    if (old?.tag !== 'file') throw badPatch('edits an entry that is not a file')
     const { path, exec } = old
     this.#emit(fromText(path), {
       tag: 'target',
       path,
       exec,
-      target: this.#target(size)
+      target: this.#addTarget(size)
     })
   }
 
@@ -125,29 +126,29 @@ class DeltaReader {
     else if (type === 2) {
       const target = pathFromBytes(this.#reader.bytes(this.#reader.varint(pathBytesMax)))
       this.#emit(bytes, { tag: 'known', entry: { tag: 'link', path, target } })
-    } else if (type < 2) this.#emit(bytes, this.#file(path, type === 1))
+    } else if (type < 2) this.#emit(bytes, this.#readFileEntry(path, type === 1))
     else throw badPatch(`has the unknown type ${type}`)
   }
 
-  #file(path: string, exec: boolean): NewEntry {
+  #readFileEntry(path: string, exec: boolean): NewEntry {
     const reference = this.#reader.varint()
     if (reference === 0) {
-      return { tag: 'target', path, exec, target: this.#target(this.#reader.varint()) }
+      return { tag: 'target', path, exec, target: this.#addTarget(this.#reader.varint()) }
     }
     const index = Math.floor((reference - 1) / 2)
     if (reference % 2 === 1) {
-      if (index >= this.#sizes.length) throw badPatch('names a content before it is introduced')
+      if (index >= this.#sizes.length) throw badPatch('refers to content before introducing it')
       return { tag: 'target', path, exec, target: index }
     }
-    const held = this.#from[index]
-    if (held?.tag !== 'file') throw badPatch('copies what is no file')
-    this.#used.add(toHex(held.hash))
-    const { size, hash } = held
+    const oldEntry = this.#from[index]
+    if (oldEntry?.tag !== 'file') throw badPatch('copies an entry that is not a file')
+    this.#used.add(toHex(oldEntry.hash))
+    const { size, hash } = oldEntry
     return { tag: 'known', entry: { tag: 'file', path, exec, size, hash } }
   }
 
-  #target(size: number): number {
-    if (!(size >= 0 && size <= fileBytesMax)) throw badPatch('has a file of no possible size')
+  #addTarget(size: number): number {
+    if (!(size >= 0 && size <= fileBytesMax)) throw badPatch('has an invalid file size')
     this.#sizes.push(size)
     return this.#sizes.length - 1
   }

@@ -1,3 +1,4 @@
+/** Encodes the changes to the file list between two trees. */
 import { compare, equal, fromText, toHex, type Bytes } from '../../base/bytes.ts'
 import type { Manifest, TreeEntry } from '../manifest.ts'
 import { Sink } from './sink.ts'
@@ -9,18 +10,18 @@ export const PUT = 3
 
 export type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
-/** How one tree becomes another, without a single hash: the digest of the result proves it. */
+/** A delta contains no hashes. It is verified by the digest of the resulting tree. */
 export interface TreeDelta {
   readonly bytes: Bytes
   /** Contents of the new tree that the old one lacks, in order of introduction. */
   readonly targets: readonly FileEntry[]
   /** Contents of the old tree that the new one lacks, in order of first appearance. */
   readonly sources: readonly FileEntry[]
-  /** By target: the source content of the same path, or null. */
+  /** For each target, the old file at the same path, or null. */
   readonly partners: readonly (FileEntry | null)[]
 }
 
-/** The delta from `from` to `to`; an empty `from` gives only new entries (solid). */
+/** Encodes the delta from `from` to `to`. `from` is empty for a solid stream. */
 export function encodeDelta(from: Manifest, to: Manifest): TreeDelta {
   return new DeltaWriter(from, to).write()
 }
@@ -31,8 +32,8 @@ class DeltaWriter {
   readonly #out = new Sink()
   readonly #targets: FileEntry[] = []
   readonly #partners: (FileEntry | null)[] = []
-  /** Contents of the old tree by hash: the first entry that has it. */
-  readonly #known: ReadonlyMap<string, number>
+  /** Index of the first old entry with each content hash. */
+  readonly #oldIndexByHash: ReadonlyMap<string, number>
   readonly #introduced = new Map<string, number>()
   readonly #used = new Set<string>()
   #run: { op: number; count: number } | null = null
@@ -41,18 +42,18 @@ class DeltaWriter {
   constructor(from: Manifest, to: Manifest) {
     this.#from = from.entries
     this.#to = to.entries
-    this.#known = firstOf(from.entries)
+    this.#oldIndexByHash = indexByHash(from.entries)
   }
 
   write(): TreeDelta {
     let [a, b] = [0, 0]
     while (a < this.#from.length || b < this.#to.length) {
       const old = this.#from[a] ?? null
-      const now = this.#to[b] ?? null
-      const order = orderOf(old, now)
+      const next = this.#to[b] ?? null
+      const order = comparePaths(old, next)
       if (order < 0) this.#repeat(DROP)
-      else if (order > 0) this.#put(now)
-      else this.#both(old, now)
+      else if (order > 0) this.#put(next)
+      else this.#diffEntry(old, next)
       if (order <= 0) a += 1
       if (order >= 0) b += 1
     }
@@ -65,51 +66,51 @@ class DeltaWriter {
     }
   }
 
-  /** One path in both trees. */
-  #both(old: TreeEntry | null, now: TreeEntry | null): void {
-    if (old === null || now === null) return
-    if (isSame(old, now)) {
-      if (now.tag === 'file') this.#used.add(toHex(now.hash))
+  /** Handles a path present in both trees. */
+  #diffEntry(old: TreeEntry | null, next: TreeEntry | null): void {
+    if (old === null || next === null) return
+    if (isSameEntry(old, next)) {
+      if (next.tag === 'file') this.#used.add(toHex(next.hash))
       this.#repeat(KEEP)
-      this.#lastPath = fromText(now.path)
+      this.#lastPath = fromText(next.path)
       return
     }
     const isEdit =
-      old.tag === 'file' && now.tag === 'file' && old.exec === now.exec && this.#isNew(now)
+      old.tag === 'file' && next.tag === 'file' && old.exec === next.exec && this.#isNew(next)
     if (!isEdit) {
       this.#repeat(DROP)
-      this.#put(now)
+      this.#put(next)
       return
     }
     this.#flush()
     this.#out.varint(EDIT)
-    this.#out.zigzag(now.size - old.size)
-    this.#introduce(now, old)
-    this.#lastPath = fromText(now.path)
+    this.#out.zigzag(next.size - old.size)
+    this.#introduce(next, old)
+    this.#lastPath = fromText(next.path)
   }
 
   #put(entry: TreeEntry | null): void {
     if (entry === null) return
     this.#flush()
     const path = fromText(entry.path)
-    const shared = sharedBytes(this.#lastPath, path)
+    const shared = commonPrefixLength(this.#lastPath, path)
     this.#out.varint(PUT)
-    this.#out.u8(typeOf(entry))
+    this.#out.u8(typeCode(entry))
     this.#out.varint(shared)
-    this.#sized(path.subarray(shared))
+    this.#writeSized(path.subarray(shared))
     this.#lastPath = path
-    if (entry.tag === 'link') this.#sized(fromText(entry.target))
-    if (entry.tag === 'file') this.#reference(entry)
+    if (entry.tag === 'link') this.#writeSized(fromText(entry.target))
+    if (entry.tag === 'file') this.#writeReference(entry)
   }
 
-  #reference(entry: FileEntry): void {
+  #writeReference(entry: FileEntry): void {
     const hex = toHex(entry.hash)
     const target = this.#introduced.get(hex)
-    const held = this.#known.get(hex)
+    const oldIndex = this.#oldIndexByHash.get(hex)
     if (target !== undefined) this.#out.varint(1 + 2 * target)
-    else if (held !== undefined) {
+    else if (oldIndex !== undefined) {
       this.#used.add(hex)
-      this.#out.varint(2 + 2 * held)
+      this.#out.varint(2 + 2 * oldIndex)
     } else {
       this.#out.varint(0)
       this.#out.varint(entry.size)
@@ -125,10 +126,10 @@ class DeltaWriter {
 
   #isNew({ hash }: FileEntry): boolean {
     const hex = toHex(hash)
-    return !this.#introduced.has(hex) && !this.#known.has(hex)
+    return !this.#introduced.has(hex) && !this.#oldIndexByHash.has(hex)
   }
 
-  #sized(bytes: Bytes): void {
+  #writeSized(bytes: Bytes): void {
     this.#out.varint(bytes.byteLength)
     this.#out.bytes(bytes)
   }
@@ -151,7 +152,7 @@ class DeltaWriter {
   }
 }
 
-/** Contents of a tree, each once, that are not `used` by the new one; both sides compute it. */
+/** The distinct contents of the old tree that are not in `used`. Shared by writer and reader. */
 export function sourcesOf(
   entries: readonly TreeEntry[],
   used: ReadonlySet<string>
@@ -166,7 +167,7 @@ export function sourcesOf(
   })
 }
 
-function firstOf(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
+function indexByHash(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
   const first = new Map<string, number>()
   for (const [index, entry] of entries.entries()) {
     if (entry.tag !== 'file') continue
@@ -176,27 +177,27 @@ function firstOf(entries: readonly TreeEntry[]): ReadonlyMap<string, number> {
   return first
 }
 
-/** Below 0: the old entry stands alone; above: the new one; 0: one path. */
-function orderOf(old: TreeEntry | null, now: TreeEntry | null): number {
+/** Negative if the path is only in the old tree, positive if only in the new one, 0 if in both. */
+function comparePaths(old: TreeEntry | null, next: TreeEntry | null): number {
   if (old === null) return 1
-  if (now === null) return -1
-  return compare(fromText(old.path), fromText(now.path))
+  if (next === null) return -1
+  return compare(fromText(old.path), fromText(next.path))
 }
 
-function isSame(a: TreeEntry, b: TreeEntry): boolean {
+function isSameEntry(a: TreeEntry, b: TreeEntry): boolean {
   if (a.tag === 'file' && b.tag === 'file') return a.exec === b.exec && equal(a.hash, b.hash)
   if (a.tag === 'link' && b.tag === 'link') return a.target === b.target
   return a.tag === 'folder' && b.tag === 'folder'
 }
 
-function typeOf(entry: TreeEntry): number {
+function typeCode(entry: TreeEntry): number {
   if (entry.tag === 'file') return entry.exec ? 1 : 0
   return entry.tag === 'link' ? 2 : 3
 }
 
-function sharedBytes(a: Bytes, b: Bytes): number {
-  const most = Math.min(a.byteLength, b.byteLength)
+function commonPrefixLength(a: Bytes, b: Bytes): number {
+  const max = Math.min(a.byteLength, b.byteLength)
   let shared = 0
-  while (shared < most && a[shared] === b[shared]) shared += 1
+  while (shared < max && a[shared] === b[shared]) shared += 1
   return shared
 }

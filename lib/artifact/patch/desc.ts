@@ -1,11 +1,11 @@
+/** Encodes the codec and sizes of one stream in a patch. */
 import type { Bytes } from '../../base/bytes.ts'
 import { badPatch, type Sink } from './sink.ts'
 import type { ByteReader } from '../varint.ts'
 
-/** 0 raw, 1 brotli, window up to 2^24; 2 brotli large window, up to 2^27. */
+/** 0: raw. 1: brotli, window up to 2^24. 2: large-window brotli, up to 2^27. */
 export type StreamCodec = 0 | 1 | 2
 
-/** How one stream lies in the patch. */
 export interface Desc {
   readonly rawSize: number
   readonly codec: StreamCodec
@@ -19,7 +19,7 @@ export function writeDesc(out: Sink, { rawSize, codec, packedSize }: Desc): void
   if (codec > 0) out.varint(packedSize)
 }
 
-/** `rawMax` bounds the stream unpacked; throws `BAD_TREE` or `PATCH_FAILED` beyond it. */
+/** Throws `BAD_TREE` or `PATCH_FAILED` if malformed or if the raw size exceeds `rawMax`. */
 export function readDesc(reader: ByteReader, rawMax: number): Desc {
   const rawSize = reader.varint(rawMax)
   if (rawSize === 0) return { rawSize, codec: 0, packedSize: 0 }

@@ -1,3 +1,4 @@
+/** The binary patch format: a header, the tree delta and four streams per window. */
 import { concat, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { MIB } from '../../base/units.ts'
 import { ByteReader } from '../varint.ts'
@@ -6,14 +7,14 @@ import { badPatch, Sink } from './sink.ts'
 import type { Range } from './windows.ts'
 
 const magic = fromText('ODP1')
-/** Either side of a window. */
+/** Maximum size of a window's source or target. */
 export const windowBytesMax = 128 * MIB
 export const deltaBytesMax = 8 * MIB
 export const windowsMax = 4_096
-/** Everything before the payload: 4,096 windows of eleven integers fit. */
+/** Maximum header size. Fits 4,096 windows of eleven integers. */
 export const prefixBytesMax = 256 * 1_024
 
-/** The streams of one window as they lie in the patch, in this order. */
+/** Describes the streams of one window, in payload order. */
 export interface WindowDesc {
   readonly source: Range
   readonly targetSize: number
@@ -24,18 +25,18 @@ export interface WindowDesc {
 }
 
 export interface PatchPrefix {
-  /** First eight bytes of either tree digest; zeros: from nothing. They only catch mix-ups. */
+  /** First eight bytes of each tree digest, to catch mix-ups. Zeros mean the empty tree. */
   readonly from: Bytes
   readonly to: Bytes
   readonly delta: Desc
   readonly sourceSize: number
   readonly targetSize: number
   readonly windows: readonly WindowDesc[]
-  /** Bytes of the prefix; the payload begins here. */
+  /** Size of the header, and so the offset of the payload. */
   readonly size: number
 }
 
-/** A window that was made: what it covers, and its four streams, packed. */
+/** A generated window: its range and its four compressed streams. */
 export interface MadeWindow {
   readonly source: Range
   readonly targetSize: number
@@ -51,29 +52,29 @@ export interface MadePatch {
   readonly windows: readonly MadeWindow[]
 }
 
-export function encodePatch(made: MadePatch): Bytes {
+export function encodePatch(patch: MadePatch): Bytes {
   const out = new Sink()
   out.bytes(magic)
-  out.bytes(made.from.subarray(0, 8))
-  out.bytes(made.to.subarray(0, 8))
-  writeDesc(out, made.delta.desc)
-  out.varint(made.sourceSize)
-  out.varint(made.targetSize)
-  out.varint(made.windows.length)
-  for (const { source, targetSize, streams } of made.windows) {
+  out.bytes(patch.from.subarray(0, 8))
+  out.bytes(patch.to.subarray(0, 8))
+  writeDesc(out, patch.delta.desc)
+  out.varint(patch.sourceSize)
+  out.varint(patch.targetSize)
+  out.varint(patch.windows.length)
+  for (const { source, targetSize, streams } of patch.windows) {
     out.varint(source.start)
     out.varint(source.end - source.start)
     out.varint(targetSize)
     for (const { desc } of streams) writeDesc(out, desc)
   }
-  const streams = made.windows.flatMap((window) => window.streams)
-  const payload = [made.delta, ...streams].map(({ bytes }) => bytes)
+  const streams = patch.windows.flatMap((window) => window.streams)
+  const payload = [patch.delta, ...streams].map(({ bytes }) => bytes)
   return concat([out.done(), ...payload])
 }
 
 /**
- * Reads what stands before the payload; `bytes` may go on after it. Every bound is checked before
- * any work is done for it (S34). Throws `PATCH_FAILED` or `BAD_TREE`.
+ * Decodes the header at the start of `bytes`. Checks every bound before any work depends on it
+ * (S34). Throws `PATCH_FAILED` or `BAD_TREE`.
  */
 export function decodePrefix(bytes: Bytes): PatchPrefix {
   const reader = new ByteReader(bytes, 'the patch')
@@ -84,7 +85,7 @@ export function decodePrefix(bytes: Bytes): PatchPrefix {
   const sourceSize = reader.varint()
   const targetSize = reader.varint()
   const count = reader.varint(windowsMax)
-  if ((count === 0) !== (targetSize === 0)) throw badPatch('has windows for nothing, or none')
+  if ((count === 0) !== (targetSize === 0)) throw badPatch('has an invalid window count')
   const windows: WindowDesc[] = []
   let sum = 0
   for (let i = 0; i < count; i += 1) {
@@ -92,7 +93,7 @@ export function decodePrefix(bytes: Bytes): PatchPrefix {
     sum += window.targetSize
     windows.push(window)
   }
-  if (sum !== targetSize) throw badPatch('makes another number of bytes than it declares')
+  if (sum !== targetSize) throw badPatch('has windows that do not add up to its target size')
   return { from, to, delta, sourceSize, targetSize, windows, size: reader.at }
 }
 
@@ -101,18 +102,18 @@ function readWindow(reader: ByteReader, sourceSize: number): WindowDesc {
   const size = reader.varint(Math.min(windowBytesMax, sourceSize - start))
   const targetSize = reader.varint(windowBytesMax)
   if (targetSize === 0) throw badPatch('has an empty window')
-  const most = 2 * targetSize + 64
-  const control = readDesc(reader, most)
-  const zeros = readDesc(reader, most)
+  const maxStreamBytes = 2 * targetSize + 64
+  const control = readDesc(reader, maxStreamBytes)
+  const zeros = readDesc(reader, maxStreamBytes)
   const differences = readDesc(reader, targetSize)
   const extra = readDesc(reader, targetSize)
   if (differences.rawSize + extra.rawSize > targetSize) {
-    throw badPatch('has more literals than it makes bytes')
+    throw badPatch('has more literals than output bytes')
   }
   return { source: { start, end: start + size }, targetSize, control, zeros, differences, extra }
 }
 
-/** Packed bytes after the prefix. */
+/** Total size of the compressed streams after the header. */
 export function payloadSize({ delta, windows }: PatchPrefix): number {
   const streams = windows.flatMap(({ control, zeros, differences, extra }) => [
     control,

@@ -4,14 +4,14 @@ import type { Disk } from '../../base/ports.ts'
 import { readExactly } from '../sequence.ts'
 import type { FileEntry } from './delta.ts'
 
-/** Contents one after the other, read from the files they lie in. */
+/** Presents a list of files as one contiguous byte range. */
 export class Joined {
   readonly size: number
   readonly starts: readonly number[]
   readonly #disk: Disk
   readonly #folder: string
   readonly #entries: readonly FileEntry[]
-  readonly #places: ReadonlyMap<string, number>
+  readonly #indexByHash: ReadonlyMap<string, number>
 
   constructor(disk: Disk, folder: string, entries: readonly FileEntry[]) {
     this.#disk = disk
@@ -24,37 +24,37 @@ export class Joined {
       return start
     })
     this.size = size
-    this.#places = new Map(entries.map(({ hash }, index) => [toHex(hash), index]))
+    this.#indexByHash = new Map(entries.map(({ hash }, index) => [toHex(hash), index]))
   }
 
-  /** Where a content lies; null if it is none of these. */
+  /** The range that holds an entry's content, or null if it is not included. */
   rangeOf(entry: FileEntry): { start: number; end: number } | null {
-    const start = this.starts[this.#places.get(toHex(entry.hash)) ?? -1]
+    const start = this.starts[this.#indexByHash.get(toHex(entry.hash)) ?? -1]
     return start === undefined ? null : { start, end: start + entry.size }
   }
 
   async read(start: number, size: number): Promise<Bytes> {
     const out = new Uint8Array(size)
-    for (let index = this.#indexAt(start), done = 0; done < size; index += 1) {
+    for (let index = this.#indexAt(start), copied = 0; copied < size; index += 1) {
       const entry = this.#entries[index]
-      const at = this.starts[index]
-      assert(entry !== undefined && at !== undefined, 'a range lies inside its contents')
-      const from = start + done - at
-      const part = Math.min(entry.size - from, size - done)
+      const offset = this.starts[index]
+      assert(entry !== undefined && offset !== undefined, 'a range lies inside its contents')
+      const from = start + copied - offset
+      const length = Math.min(entry.size - from, size - copied)
       const path = `${this.#folder}/${entry.path}`
-      if (part > 0) out.set(await readExactly(this.#disk, path, from, part), done)
-      done += part
+      if (length > 0) out.set(await readExactly(this.#disk, path, from, length), copied)
+      copied += length
     }
     return out
   }
 
-  /** Index of the content that holds offset `at` (by halves; contents are in order). */
-  #indexAt(at: number): number {
+  /** Binary search for the file that contains `offset`. */
+  #indexAt(offset: number): number {
     let low = 0
     let high = this.starts.length - 1
     while (low < high) {
       const middle = (low + high + 1) >> 1
-      if ((this.starts[middle] ?? 0) <= at) low = middle
+      if ((this.starts[middle] ?? 0) <= offset) low = middle
       else high = middle - 1
     }
     return low

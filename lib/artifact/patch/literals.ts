@@ -1,3 +1,4 @@
+/** Readers for the literal bytes of a patch window: in memory, uncompressed or streamed. */
 import { constants, createBrotliDecompress, type BrotliDecompress } from 'node:zlib'
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -7,22 +8,21 @@ import { ByteReader } from '../varint.ts'
 import type { Desc } from './desc.ts'
 import { badPatch } from './sink.ts'
 
-/** Literals up to here are unpacked at once, which is quicker for many short steps. */
+/** Streams up to this size are decompressed at once, which is faster for many short steps. */
 export const heldBytesMax = 2 * MIB
 const pieceBytes = 256 * KIB
 
-/** Packed bytes of one stream, from an offset in it. */
+/** Reads compressed bytes at an offset within one stream. */
 type ReadPacked = (offset: number, size: number) => Promise<Bytes>
 
-/** The literals of a window, from the first to the last. */
+/** Sequential access to the literals of a window. */
 export interface Literals {
-  /** One byte at least and `size` at most, a view; waited for where they are not at hand. */
+  /** Returns a view of 1 to `size` bytes, synchronously if they are buffered. */
   next(size: number): Bytes | Promise<Bytes>
-  /** Nothing may be left. */
+  /** Throws if any literals are unused. */
   end(): Promise<void>
 }
 
-/** All of them in memory. */
 export function heldLiterals(bytes: Bytes): Literals {
   const reader = new ByteReader(bytes, 'the stream of literals')
   return {
@@ -33,41 +33,41 @@ export function heldLiterals(bytes: Bytes): Literals {
   }
 }
 
-/** Literals that lie in the patch as they are: each is read when it is needed. */
+/** Reads uncompressed literals from the patch on demand. */
 export function plainLiterals(read: ReadPacked, size: number): Literals {
-  let at = 0
+  let position = 0
   return {
-    next: async (most) => {
-      const part = await read(at, Math.min(most, size - at))
+    next: async (maxBytes) => {
+      const part = await read(position, Math.min(maxBytes, size - position))
       if (part.byteLength === 0) throw badPatch('has fewer literals than it uses')
-      at += part.byteLength
+      position += part.byteLength
       return part
     },
     end: async () => {
       await Promise.resolve()
-      if (at < size) throw badPatch('has literals of no use')
+      if (position < size) throw badPatch('has unused literals')
     }
   }
 }
 
 /**
- * Unpacks literals as they are read: memory holds the window of the decoder and a piece, where a
- * whole stream may have 128 MiB. A stream of another length than declared is `PATCH_FAILED`; what
- * `read` throws is thrown on.
+ * Decompresses literals on demand, so only the decoder window and one piece of a stream of up to
+ * 128 MiB are in memory. Throws `PATCH_FAILED` if the length differs from the declared one. Errors
+ * from `read` propagate.
  */
 export class StreamedLiterals implements Literals {
   readonly #decoder: BrotliDecompress
   readonly #pieces: AsyncIterator<Bytes>
-  #piece: Bytes = nothing
-  /** Declared and not unpacked yet. */
-  #left: number
+  #piece: Bytes = emptyBytes
+  /** Declared bytes not yet decompressed. */
+  #remaining: number
   #readFailed: { readonly error: unknown } | null = null
 
   constructor(read: ReadPacked, desc: Desc) {
-    this.#left = desc.rawSize
+    this.#remaining = desc.rawSize
     const params = { [constants.BROTLI_DECODER_PARAM_LARGE_WINDOW]: true }
     this.#decoder = createBrotliDecompress({ params, chunkSize: pieceBytes })
-    // It may break before anybody reads; whoever reads then hears of it.
+    // The decoder can fail before the first read. The iterator reports the error later.
     this.#decoder.on('error', noop)
     this.#pieces = this.#decoder[Symbol.asyncIterator]() as AsyncIterator<Bytes>
     this.#feed(read, desc.packedSize).catch((error: unknown) => {
@@ -77,13 +77,13 @@ export class StreamedLiterals implements Literals {
   }
 
   next(size: number): Bytes | Promise<Bytes> {
-    return this.#piece.byteLength > 0 ? this.#take(size) : this.#more(size)
+    return this.#piece.byteLength > 0 ? this.#take(size) : this.#refillAndTake(size)
   }
 
   async end(): Promise<void> {
-    if (this.#piece.byteLength > 0 || this.#left > 0) throw badPatch('has literals of no use')
-    if (!(await this.#unpack())) return
-    throw badPatch('has a stream of another length than declared')
+    if (this.#piece.byteLength > 0 || this.#remaining > 0) throw badPatch('has unused literals')
+    if (!(await this.#decompressNext())) return
+    throw badPatch('has a stream with the wrong length')
   }
 
   close(): void {
@@ -96,33 +96,33 @@ export class StreamedLiterals implements Literals {
     return part
   }
 
-  async #more(size: number): Promise<Bytes> {
-    if (this.#left > 0 && (await this.#unpack())) return this.#take(size)
-    throw badPatch('has a stream of another length than declared')
+  async #refillAndTake(size: number): Promise<Bytes> {
+    if (this.#remaining > 0 && (await this.#decompressNext())) return this.#take(size)
+    throw badPatch('has a stream with the wrong length')
   }
 
-  /** The next piece; false at the end of the stream. */
-  async #unpack(): Promise<boolean> {
+  /** Decompresses the next piece. Returns false at the end of the stream. */
+  async #decompressNext(): Promise<boolean> {
     try {
       const next = await this.#pieces.next()
-      this.#piece = next.done === true ? nothing : next.value
+      this.#piece = next.done === true ? emptyBytes : next.value
     } catch (cause) {
-      if (this.#readFailed === null) throw broken(cause)
+      if (this.#readFailed === null) throw decompressionError(cause)
     }
-    // A stream that ended before it was read looks like one that is over.
+    // A decoder destroyed before the first read looks like a normal end of stream.
     if (this.#readFailed !== null) throw this.#readFailed.error
     if (this.#piece.byteLength === 0) return false
-    this.#left -= this.#piece.byteLength
-    if (this.#left < 0) throw badPatch('has a stream of another length than declared')
+    this.#remaining -= this.#piece.byteLength
+    if (this.#remaining < 0) throw badPatch('has a stream with the wrong length')
     return true
   }
 
-  /** One piece after the other, as the decoder takes them. */
+  /** Writes compressed input to the decoder, respecting back-pressure. */
   async #feed(read: ReadPacked, size: number) {
-    for (let at = 0; at < size && !this.#decoder.destroyed; at += pieceBytes) {
-      const part = await read(at, Math.min(pieceBytes, size - at))
+    for (let position = 0; position < size && !this.#decoder.destroyed; position += pieceBytes) {
+      const part = await read(position, Math.min(pieceBytes, size - position))
       await new Promise<void>((resolve) => {
-        // An error shows where the stream is read.
+        // Errors surface on the reading side.
         this.#decoder.write(part, () => resolve())
       })
     }
@@ -130,8 +130,8 @@ export class StreamedLiterals implements Literals {
   }
 }
 
-const nothing = new Uint8Array(0)
+const emptyBytes = new Uint8Array(0)
 
-function broken(cause: unknown): OtaError {
-  return new OtaError('PATCH_FAILED', 'a stream of the patch does not unpack', { cause })
+function decompressionError(cause: unknown): OtaError {
+  return new OtaError('PATCH_FAILED', 'cannot decompress a stream of the patch', { cause })
 }

@@ -1,3 +1,4 @@
+/** Generates a binary patch between two trees. */
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -25,32 +26,31 @@ export interface TreeAt {
   readonly manifest: Manifest
 }
 
-/** Memory that one byte of a window costs while its patch is made. */
+/** Memory needed per byte of window while generating a patch. */
 const bytesPerWindowByte = 20
 const windowBytes = 64 * MIB
-/** The same from nothing: no suffix array, only brotli (measured: 15). */
+/** The same for a solid stream, which needs no suffix array (measured: 15). */
 const bytesPerSolidByte = 16
-/** Too small to be worth a window of its own. */
-const windowBytesLeast = MIB
+const minWindowBytes = MIB
 
 export interface MakeOptions {
-  /** Bound of memory in bytes (`--patch-memory`); windows become smaller with it. */
+  /** Memory limit in bytes (`--patch-memory`). A lower limit means smaller windows. */
   readonly memoryBytes?: number
-  /** Brotli's, 0 to 11; 11 unless told. Less is quicker and larger, and unpacks alike. */
+  /** Brotli quality, 0 to 11 (default). Lower is faster but larger; decoding is unaffected. */
   readonly quality?: number
-  /** Called before each window, with how many there are. */
+  /** Called before each window with the completed and total counts. */
   readonly onWindow?: (done: number, of: number) => void
 }
 
 export interface Patch {
   readonly bytes: Bytes
-  /** Bits of the largest window a decoder needs: 24 or 27. */
+  /** Largest decoder window required, in bits: 24 or 27. */
   readonly lgwin: number
 }
 
 /**
- * A patch from one tree to another, or from nothing (`from` null: the solid stream). Null where the
- * limits of the format cannot be kept; whoever gets one still proves it by applying it.
+ * Generates a patch, or a solid stream if `from` is null. Returns null if the result would exceed
+ * the format's limits. Callers should verify the patch by applying it.
  */
 export async function makePatch(
   disk: Disk,
@@ -61,18 +61,18 @@ export async function makePatch(
   const delta = encodeDelta(from?.manifest ?? { entries: [] }, to.manifest)
   if (delta.bytes.byteLength > deltaBytesMax) return null
   const { memoryBytes } = options
-  const most =
+  const maxSize =
     from === null
-      ? windowFor(memoryBytes, bytesPerSolidByte, windowBytesMax)
-      : windowFor(memoryBytes, bytesPerWindowByte, windowBytes)
+      ? windowSizeFor(memoryBytes, bytesPerSolidByte, windowBytesMax)
+      : windowSizeFor(memoryBytes, bytesPerWindowByte, windowBytes)
   const source = new Joined(disk, from?.folder ?? '', delta.sources)
   const target = new Joined(disk, to.folder, delta.targets)
-  const windows = windowsOf(piecesOf(delta, source, target), source.size, most)
+  const windows = windowsOf(pairFiles(delta, source, target), source.size, maxSize)
   if (windows.length > windowsMax) return null
-  const made: MadeWindow[] = []
+  const encoded: MadeWindow[] = []
   for (const [index, window] of windows.entries()) {
     options.onWindow?.(index, windows.length)
-    made.push(await makeWindow(window, { source, target }, options.quality))
+    encoded.push(await makeWindow(window, { source, target }, options.quality))
   }
   const patch: MadePatch = {
     from: from === null ? new Uint8Array(8) : treeDigest(encodeManifest(from.manifest)),
@@ -80,9 +80,9 @@ export async function makePatch(
     delta: await packStream(delta.bytes),
     sourceSize: source.size,
     targetSize: target.size,
-    windows: made
+    windows: encoded
   }
-  const streams = [patch.delta, ...made.flatMap((window) => window.streams)]
+  const streams = [patch.delta, ...encoded.flatMap((window) => window.streams)]
   const packed = streams.reduce((sum, { bytes }) => sum + bytes.byteLength, 0)
   const bytes = encodePatch(patch)
   if (bytes.byteLength - packed > prefixBytesMax) return null
@@ -90,13 +90,13 @@ export async function makePatch(
 }
 
 /**
- * Bytes of a window for a bound of memory, each of which takes `perByte`; `most` without one.
- * `USAGE` if the bound is too little for a patch.
+ * The largest window, up to `maxSize`, that fits the memory limit. Throws `USAGE` if the limit is
+ * too low for any patch.
  */
-function windowFor(memoryBytes: number | undefined, perByte: number, most: number): number {
-  if (memoryBytes === undefined) return most
-  if (memoryBytes >= bytesPerWindowByte * windowBytesLeast) {
-    return Math.min(most, Math.floor(memoryBytes / perByte))
+function windowSizeFor(memoryBytes: number | undefined, perByte: number, maxSize: number): number {
+  if (memoryBytes === undefined) return maxSize
+  if (memoryBytes >= bytesPerWindowByte * minWindowBytes) {
+    return Math.min(maxSize, Math.floor(memoryBytes / perByte))
   }
   throw new OtaError('USAGE', `patches need ${bytesPerWindowByte} MiB of memory or more`)
 }
@@ -108,7 +108,7 @@ async function makeWindow(
 ): Promise<MadeWindow> {
   const from = await source.read(window.source.start, window.source.end - window.source.start)
   const to = await target.read(window.target.start, window.target.end - window.target.start)
-  const best = from.byteLength === 0 ? plain(to) : await bestOf(from, to)
+  const best = from.byteLength === 0 ? literalStreams(to) : await bestOf(from, to)
   const streams = {
     control: await packStream(best.control, quality),
     zeros: await packStream(best.zeros, quality),
@@ -122,12 +122,12 @@ async function makeWindow(
   }
 }
 
-/** Nothing to copy from: one op, all literals. */
-function plain(target: Bytes): Streams {
+/** Encodes a target that has no source as a single literal operation. */
+function literalStreams(target: Bytes): Streams {
   return encodeStreams(target, target, [{ copy: 0, extra: target.byteLength, seek: 0 }])
 }
 
-function piecesOf(delta: TreeDelta, source: Joined, target: Joined): readonly Piece[] {
+function pairFiles(delta: TreeDelta, source: Joined, target: Joined): readonly Piece[] {
   return delta.targets.map((entry, index) => {
     const partner = delta.partners[index] ?? null
     const start = target.starts[index] ?? 0

@@ -1,52 +1,52 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { KIB, MIB } from '../../base/units.ts'
 
-/** The source of a window: `size` bytes from `at`, which lie inside it. */
-export type ReadSource = (at: number, size: number) => Promise<Bytes>
+/** Reads `size` bytes at `offset` of a window's source. The range must be in bounds. */
+export type ReadSource = (offset: number, size: number) => Promise<Bytes>
 
 const pageBytes = 128 * KIB
-/** Programs are copied from in short pieces, to and fro: what is read again is mostly near. */
-const heldBytesMax = 32 * MIB
+/** Patches of binaries make many short reads, mostly close to recent ones. */
+const maxCacheBytes = 32 * MIB
 
-/** The source of a window in pages, the last ones used at hand: each is read once, or seldom. */
+/** An LRU page cache over the source of a patch window. */
 export class Pages {
   readonly #read: ReadSource
   readonly #size: number
-  /** By number, the last one used at the end. */
-  readonly #held = new Map<number, Bytes>()
-  #number = -1
-  #page: Bytes = new Uint8Array(0)
+  /** Pages by number, most recently used last. */
+  readonly #pages = new Map<number, Bytes>()
+  #currentNumber = -1
+  #currentPage: Bytes = new Uint8Array(0)
 
   constructor(read: ReadSource, size: number) {
     this.#read = read
     this.#size = size
   }
 
-  /** One byte at least and `size` at most from `at`, a view; waited for where it is not at hand. */
-  next(at: number, size: number): Bytes | Promise<Bytes> {
-    const number = Math.floor(at / pageBytes)
-    if (number !== this.#number) {
-      const page = this.#held.get(number)
-      if (page === undefined) return this.#load(number, at, size)
-      this.#use(number, page)
+  /** Returns a view of 1 to `size` bytes at `offset`, synchronously if the page is cached. */
+  next(offset: number, size: number): Bytes | Promise<Bytes> {
+    const number = Math.floor(offset / pageBytes)
+    if (number !== this.#currentNumber) {
+      const page = this.#pages.get(number)
+      if (page === undefined) return this.#load(number, offset, size)
+      this.#touch(number, page)
     }
-    return this.#page.subarray(at % pageBytes, (at % pageBytes) + size)
+    return this.#currentPage.subarray(offset % pageBytes, (offset % pageBytes) + size)
   }
 
-  async #load(number: number, at: number, size: number): Promise<Bytes> {
-    if (this.#held.size * pageBytes >= heldBytesMax) {
-      const [oldest = number] = this.#held.keys()
-      this.#held.delete(oldest)
+  async #load(number: number, offset: number, size: number): Promise<Bytes> {
+    if (this.#pages.size * pageBytes >= maxCacheBytes) {
+      const [oldest = number] = this.#pages.keys()
+      this.#pages.delete(oldest)
     }
     const start = number * pageBytes
-    this.#use(number, await this.#read(start, Math.min(pageBytes, this.#size - start)))
-    return this.#page.subarray(at - start, at - start + size)
+    this.#touch(number, await this.#read(start, Math.min(pageBytes, this.#size - start)))
+    return this.#currentPage.subarray(offset - start, offset - start + size)
   }
 
-  #use(number: number, page: Bytes): void {
-    this.#held.delete(number)
-    this.#held.set(number, page)
-    this.#number = number
-    this.#page = page
+  #touch(number: number, page: Bytes): void {
+    this.#pages.delete(number)
+    this.#pages.set(number, page)
+    this.#currentNumber = number
+    this.#currentPage = page
   }
 }

@@ -4,30 +4,30 @@ import type { Matches } from './match.ts'
 
 const blockBytes = 4 * KIB
 /**
- * Parts of the sample. Each is of blocks in a row: what is near to each other is copied from near
- * to each other, and many short parts would have more moves than the whole.
+ * The sample consists of this many contiguous parts. Many short parts would lose locality and need
+ * more seeks than the full target does.
  */
 const parts = 16
 
 /**
- * Half of `most` bytes of what is new in the target, from all over it: blocks that the source does
- * not have as they are. Null if no more than `most` is new; the same bytes give the same sample.
+ * Returns a deterministic sample of `maxBytes / 2`, spread over the target blocks that do not occur
+ * in the source. Returns null if at most `maxBytes` are new.
  */
-export function sampleOf(matches: Matches, most: number): Bytes | null {
+export function sampleOf(matches: Matches, maxBytes: number): Bytes | null {
   const { target } = matches
   const blocks: Bytes[] = []
-  for (let at = 0; at < target.byteLength; at += blockBytes) {
-    const block = target.subarray(at, at + blockBytes)
-    // a match may be known from every second place on only
+  for (let offset = 0; offset < target.byteLength; offset += blockBytes) {
+    const block = target.subarray(offset, offset + blockBytes)
+    // Only even source offsets may be indexed, so try both parities.
     const size = block.byteLength - 1
-    if (!matches.has(at, size) && !matches.has(at + 1, size)) blocks.push(block)
+    if (!matches.has(offset, size) && !matches.has(offset + 1, size)) blocks.push(block)
   }
-  if (blocks.length * blockBytes <= most) return null
-  const together = Math.max(1, Math.floor(most / 2 / blockBytes / parts))
+  if (blocks.length * blockBytes <= maxBytes) return null
+  const blocksPerPart = Math.max(1, Math.floor(maxBytes / 2 / blockBytes / parts))
   const step = blocks.length / parts
   return concat(
     Array.from({ length: parts }, (_, i) => Math.floor(i * step)).flatMap((first) =>
-      blocks.slice(first, first + together)
+      blocks.slice(first, first + blocksPerPart)
     )
   )
 }

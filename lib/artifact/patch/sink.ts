@@ -2,7 +2,7 @@ import { assert } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 
-/** Grows as bytes come; for streams that are written a few bytes at a time. */
+/** A growable buffer for streams that are written a few bytes at a time. */
 export class Sink {
   #bytes: Uint8Array = new Uint8Array(1_024)
   #size = 0
@@ -24,7 +24,7 @@ export class Sink {
 
   /** Unsigned LEB128, shortest form. */
   varint(value: number): void {
-    assert(value >= 0 && Number.isSafeInteger(value), 'a varint is a whole number from 0')
+    assert(value >= 0 && Number.isSafeInteger(value), 'a varint is a non-negative integer')
     let rest = value
     while (rest >= 0x80) {
       this.u8((rest % 0x80) + 0x80)
@@ -38,26 +38,26 @@ export class Sink {
     this.varint(value >= 0 ? 2 * value : -2 * value - 1)
   }
 
-  /** What was written, a view. */
+  /** Returns a view of the bytes written. */
   done(): Bytes {
     return this.#bytes.subarray(0, this.#size)
   }
 
-  #reserve(more: number): void {
-    const need = this.#size + more
-    if (need <= this.#bytes.byteLength) return
-    const grown = new Uint8Array(Math.max(need, this.#bytes.byteLength * 2))
+  #reserve(extraBytes: number): void {
+    const required = this.#size + extraBytes
+    if (required <= this.#bytes.byteLength) return
+    const grown = new Uint8Array(Math.max(required, this.#bytes.byteLength * 2))
     grown.set(this.#bytes.subarray(0, this.#size))
     this.#bytes = grown
   }
 }
 
-/** The number that `zigzag` wrote. */
+/** Inverse of `ByteSink.zigzag`. */
 export function unzigzag(value: number): number {
   return value % 2 === 0 ? value / 2 : -(value + 1) / 2
 }
 
-/** Whatever is wrong with a patch: it is not applied, and another way is taken (S34). */
-export function badPatch(why: string): OtaError {
-  return new OtaError('PATCH_FAILED', `the patch ${why}`)
+/** The error for an invalid patch. The downloader then tries another route (S34). */
+export function badPatch(reason: string): OtaError {
+  return new OtaError('PATCH_FAILED', `the patch ${reason}`)
 }

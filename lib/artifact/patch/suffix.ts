@@ -1,22 +1,22 @@
 import type { Bytes } from '../../base/bytes.ts'
 
 /**
- * The suffixes of `text` in ascending order: all of them, or with a `step` of 2 those at even
- * places, for half of the time and of the memory; a last odd byte is then none of the text.
+ * Builds the suffix array of `text`. With `step` 2 it indexes only even offsets, which halves time
+ * and memory; a trailing odd byte is ignored.
  *
- * By SA-IS (Nong, Zhang, Chan: Linear Suffix Array Construction by Almost Pure Induced-Sorting,
- * 2009) with the marks of Mori's `sais`: linear in time, about 8 bytes of memory per suffix. The
- * end of the text sorts before every byte; there is no sentinel.
+ * Uses SA-IS (Nong, Zhang, Chan: Linear Suffix Array Construction by Almost Pure Induced-Sorting,
+ * 2009) with the sign marking of Mori's `sais`: linear time and about 8 bytes per suffix. There is
+ * no sentinel; the end of the text sorts before every byte.
  *
- * A suffix is of type S if it is smaller than the one after it, else of type L; a start is an S
- * with an L before it. What costs is looking at the text out of order, so it is looked at once per
- * suffix: an entry says by its sign whether the suffix before it is to be put in this sweep.
+ * A suffix is S-type if it is smaller than the next one, otherwise L-type. An LMS suffix is an
+ * S-type suffix preceded by an L-type one. Random access to the text dominates the cost, so it
+ * happens once per suffix: an entry's sign tells whether to induce its predecessor in this pass.
  */
 export function suffixArray(text: Bytes, step: 1 | 2 = 1): Int32Array {
   const symbols = new Uint16Array(Math.floor(text.length / step))
   for (let i = 0; i < symbols.length; i += 1) {
-    const [one, next] = [text[i * step] as number, text[i * step + 1] as number]
-    symbols[i] = step === 1 ? one : (one << 8) | next
+    const [byte, next] = [text[i * step] as number, text[i * step + 1] as number]
+    symbols[i] = step === 1 ? byte : (byte << 8) | next
   }
   const order = new Int32Array(symbols.length)
   sort(symbols, 256 ** step, order)
@@ -26,7 +26,7 @@ export function suffixArray(text: Bytes, step: 1 | 2 = 1): Int32Array {
 
 type Text = Uint16Array | Int32Array
 
-/** Puts the order of the suffixes of `text` into `array`, which is as long. */
+/** Writes the suffix array of `text` to `array`, which has the same length. */
 function sort(text: Text, symbols: number, array: Int32Array): void {
   const n = text.length
   array.fill(0)
@@ -37,12 +37,12 @@ function sort(text: Text, symbols: number, array: Int32Array): void {
     counts[symbol] = (counts[symbol] as number) + 1
   }
   const buckets = new Buckets(counts)
-  const count = sortStarts(text, buckets, array)
-  if (count > 1) putStarts(text, buckets, { array, count })
+  const count = sortLmsSuffixes(text, buckets, array)
+  if (count > 1) placeLmsSuffixes(text, buckets, { array, count })
   induce(text, buckets, array)
 }
 
-/** Where the suffixes of each symbol begin or end. */
+/** Start or end offsets of each symbol's bucket. */
 class Buckets {
   readonly places: Int32Array
   readonly #counts: Int32Array
@@ -71,87 +71,83 @@ class Buckets {
   }
 }
 
-/** The next start below `from`, which is one or the end of the text; -1: there is none. */
-function startBefore(text: Text, from: number): number {
+/** The LMS position before `from` (an LMS position or the end of the text), or -1. */
+function previousLms(text: Text, from: number): number {
   let i = from - 1
-  // down the suffixes that are L, then those that are S
+  // Skip the L-type suffixes, then the S-type ones.
   while (i > 0 && (text[i - 1] as number) >= (text[i] as number)) i -= 1
   while (i > 0 && (text[i - 1] as number) <= (text[i] as number)) i -= 1
   return i > 0 ? i : -1
 }
 
-/**
- * Sorts the starts as suffixes into the first places of `array`, and gives how many there are;
- * what comes after them is of no use.
- */
-function sortStarts(text: Text, buckets: Buckets, array: Int32Array): number {
+/** Sorts the LMS suffixes to the front of `array` and returns their count. The rest is scratch. */
+function sortLmsSuffixes(text: Text, buckets: Buckets, array: Int32Array): number {
   const n = text.length
   const ends = buckets.ends()
   let count = 0
   let first = -1
-  for (let start = startBefore(text, n); start >= 0; start = startBefore(text, start)) {
-    // an entry names the suffix to be put next: the one before the start
-    const place = (ends[text[start] as number] as number) - 1
-    ends[text[start] as number] = place
-    array[place] = start - 1
+  for (let start = previousLms(text, n); start >= 0; start = previousLms(text, start)) {
+    // Each entry holds the suffix to induce next: the one before the LMS position.
+    const slot = (ends[text[start] as number] as number) - 1
+    ends[text[start] as number] = slot
+    array[slot] = start - 1
     first = start
     count += 1
   }
   if (count < 2) {
     array.fill(0)
-    // one alone is sorted: it stands at the end of its bucket
+    // A single LMS suffix is already sorted. Put it at the end of its bucket.
     if (first > 0) array[(buckets.ends()[text[first] as number] as number) - 1] = first
     return count
   }
-  sortPieces(text, buckets, array)
-  gather(array, count)
-  const names = nameStarts(text, array, count)
+  sortLmsSubstrings(text, buckets, array)
+  compactLms(array, count)
+  const names = nameLmsSubstrings(text, array, count)
   if (names < count) recurse(text, array, { count, names })
   return count
 }
 
 /**
- * Sorts the stretches from each start to the next. Before it `array` names at the place of each
- * start the suffix before it; after it there are zeros, and the complements of the starts in the
- * order of their stretches.
+ * Sorts the LMS substrings. On entry, the slot of each LMS suffix holds its predecessor. On exit,
+ * `array` holds zeros and the complemented LMS positions in substring order.
  */
-function sortPieces(text: Text, buckets: Buckets, array: Int32Array): void {
+function sortLmsSubstrings(text: Text, buckets: Buckets, array: Int32Array): void {
   const n = text.length
   const begins = buckets.begins()
-  putLarger(text, array, begins, n - 1)
+  insertLType(text, array, begins, n - 1)
   for (let i = 0; i < n; i += 1) {
-    const at = array[i] as number
-    if (at > 0) {
-      putLarger(text, array, begins, at)
+    const pos = array[i] as number
+    if (pos > 0) {
+      insertLType(text, array, begins, pos)
       array[i] = 0
-    } else if (at < 0) array[i] = ~at
+    } else if (pos < 0) array[i] = ~pos
   }
   const ends = buckets.ends()
   for (let i = n - 1; i >= 0; i -= 1) {
-    const at = array[i] as number
-    if (at <= 0) continue
-    const symbol = text[at] as number
-    const place = (ends[symbol] as number) - 1
-    ends[symbol] = place
-    const before = at - 1
-    // the sign of the difference, not a branch: nobody can tell it before the text was read
+    const pos = array[i] as number
+    if (pos <= 0) continue
+    const symbol = text[pos] as number
+    const slot = (ends[symbol] as number) - 1
+    ends[symbol] = slot
+    const before = pos - 1
+    // Use the sign bit, because a branch here would be unpredictable.
     const isL = (symbol - (text[before] as number)) >> 31
-    array[place] = (before - isL) ^ isL
+    array[slot] = (before - isL) ^ isL
     array[i] = 0
   }
 }
 
-/** Puts an L suffix that is not the first one; its entry names the one before it. */
-function putLarger(text: Text, array: Int32Array, begins: Int32Array, at: number): void {
-  const symbol = text[at] as number
-  const place = begins[symbol] as number
-  begins[symbol] = place + 1
-  const before = at - 1
-  array[place] = before ^ (((text[before] as number) - symbol) >> 31)
+/** Inserts the L-type suffix `pos` (never 0), storing its predecessor. */
+function insertLType(text: Text, array: Int32Array, begins: Int32Array, pos: number): void {
+  const symbol = text[pos] as number
+  const slot = begins[symbol] as number
+  begins[symbol] = slot + 1
+  const before = pos - 1
+  array[slot] = before ^ (((text[before] as number) - symbol) >> 31)
 }
 
-/** The starts that `array` holds as complements, in order into its first places; else zeros. */
-function gather(array: Int32Array, count: number): void {
+/** Moves the complemented LMS positions to the front of `array`, in order, and zeros the rest. */
+function compactLms(array: Int32Array, count: number): void {
   let found = 0
   for (let i = 0; found < count; i += 1) {
     const entry = array[i] as number
@@ -164,14 +160,14 @@ function gather(array: Int32Array, count: number): void {
 }
 
 /**
- * Numbers the stretches from 1 in their order, equal ones the same, and gives how many there are.
- * Two starts are never neighbours, so half of a position, after the starts, is a place of its own.
+ * Ranks the LMS substrings from 1 and returns the number of distinct ones. LMS positions are never
+ * adjacent, so `count + position / 2` is a unique slot.
  */
-function nameStarts(text: Text, array: Int32Array, count: number): number {
+function nameLmsSubstrings(text: Text, array: Int32Array, count: number): number {
   const n = text.length
   let end = n
-  for (let start = startBefore(text, n); start >= 0; start = startBefore(text, start)) {
-    // with the symbol that begins the next one; the last stretch ends with the text
+  for (let start = previousLms(text, n); start >= 0; start = previousLms(text, start)) {
+    // The length includes the next LMS symbol, except for the last substring.
     array[count + (start >> 1)] = end === n ? n - start : end - start + 1
     end = start
   }
@@ -180,7 +176,7 @@ function nameStarts(text: Text, array: Int32Array, count: number): number {
   for (let i = 0; i < count; i += 1) {
     const start = array[i] as number
     const size = array[count + (start >> 1)] as number
-    // none is equal to the one that ends with the text: its end sorts before every symbol
+    // The last substring is unique, because the end of the text sorts before every symbol.
     let isSame = size === lastSize && start + size < n && last + size < n
     for (let k = 0; isSame && k < size; k += 1) isSame = text[start + k] === text[last + k]
     if (!isSame) {
@@ -193,7 +189,7 @@ function nameStarts(text: Text, array: Int32Array, count: number): number {
   return names
 }
 
-/** Sorts the starts by their names, which are a text of half the size or less. */
+/** Sorts the LMS suffixes by recursing on their names, a text of at most half the size. */
 function recurse(
   text: Text,
   array: Int32Array,
@@ -201,24 +197,24 @@ function recurse(
 ): void {
   const n = text.length
   const reduced = array.subarray(n - count)
-  for (let i = count + ((n - 1) >> 1), at = count - 1; at >= 0; i -= 1) {
+  for (let i = count + ((n - 1) >> 1), pos = count - 1; pos >= 0; i -= 1) {
     const name = array[i] as number
     if (name === 0) continue
-    reduced[at] = name - 1
-    at -= 1
+    reduced[pos] = name - 1
+    pos -= 1
   }
   const order = array.subarray(0, count)
   sort(reduced, names, order)
-  let at = count - 1
-  for (let start = startBefore(text, n); start >= 0; start = startBefore(text, start)) {
-    reduced[at] = start
-    at -= 1
+  let pos = count - 1
+  for (let start = previousLms(text, n); start >= 0; start = previousLms(text, start)) {
+    reduced[pos] = start
+    pos -= 1
   }
   for (let i = 0; i < count; i += 1) order[i] = reduced[order[i] as number] as number
 }
 
-/** Puts the sorted starts at the ends of their buckets. */
-function putStarts(
+/** Moves the sorted LMS suffixes to the ends of their buckets. */
+function placeLmsSuffixes(
   text: Text,
   buckets: Buckets,
   { array, count }: { readonly array: Int32Array; readonly count: number }
@@ -228,42 +224,42 @@ function putStarts(
   for (let i = count - 1; i >= 0; i -= 1) {
     const start = array[i] as number
     const symbol = text[start] as number
-    const place = (ends[symbol] as number) - 1
-    ends[symbol] = place
+    const slot = (ends[symbol] as number) - 1
+    ends[symbol] = slot
     array[i] = 0
-    array[place] = start
+    array[slot] = start
   }
 }
 
-/** Sorts all suffixes from the sorted starts: first those that are L, then those that are S. */
+/** Induces the full order from the sorted LMS suffixes: L-type first, then S-type. */
 function induce(text: Text, buckets: Buckets, array: Int32Array): void {
   const n = text.length
   const begins = buckets.begins()
-  induceLarger(text, array, begins, n - 1)
+  induceLType(text, array, begins, n - 1)
   for (let i = 0; i < n; i += 1) {
-    const at = array[i] as number
-    array[i] = ~at
-    if (at > 0) induceLarger(text, array, begins, at - 1)
+    const pos = array[i] as number
+    array[i] = ~pos
+    if (pos > 0) induceLType(text, array, begins, pos - 1)
   }
   const ends = buckets.ends()
   for (let i = n - 1; i >= 0; i -= 1) {
-    const at = array[i] as number
-    if (at <= 0) {
-      array[i] = ~at
+    const pos = array[i] as number
+    if (pos <= 0) {
+      array[i] = ~pos
       continue
     }
-    const before = at - 1
+    const before = pos - 1
     const symbol = text[before] as number
-    const place = (ends[symbol] as number) - 1
-    ends[symbol] = place
-    array[place] = before === 0 ? -1 : before ^ ((symbol - (text[before - 1] as number)) >> 31)
+    const slot = (ends[symbol] as number) - 1
+    ends[symbol] = slot
+    array[slot] = before === 0 ? -1 : before ^ ((symbol - (text[before - 1] as number)) >> 31)
   }
 }
 
-/** Puts an L suffix; the complement if the one before it is S, and not put in this sweep. */
-function induceLarger(text: Text, array: Int32Array, begins: Int32Array, at: number): void {
-  const symbol = text[at] as number
-  const place = begins[symbol] as number
-  begins[symbol] = place + 1
-  array[place] = at === 0 ? at : at ^ (((text[at - 1] as number) - symbol) >> 31)
+/** Inserts an L-type suffix, complemented if its predecessor is S-type and must be skipped. */
+function induceLType(text: Text, array: Int32Array, begins: Int32Array, pos: number): void {
+  const symbol = text[pos] as number
+  const slot = begins[symbol] as number
+  begins[symbol] = slot + 1
+  array[slot] = pos === 0 ? pos : pos ^ (((text[pos - 1] as number) - symbol) >> 31)
 }

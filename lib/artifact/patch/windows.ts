@@ -1,83 +1,84 @@
-/** A stretch of the joined contents. */
+/** Splits a patch into windows, so that memory use is independent of the tree's size. */
+
+/** A byte range of the concatenated files. */
 export interface Range {
   readonly start: number
   readonly end: number
 }
 
-/** One part of the target and the part of the source it is made from. */
+/** A target range and the source range it is patched from. */
 export interface Window {
   readonly target: Range
   readonly source: Range
 }
 
-/** A target content, and the source content of the same path if there is one. */
+/** The range of a target file, and that of the source file with the same path, if any. */
 export interface Piece {
   readonly target: Range
   readonly partner: Range | null
 }
 
 /**
- * Cuts targets into windows of at most `most` bytes on either side, so that memory is bounded
- * whatever the tree. Everything in one window where it fits. Pieces stand in order and cover the
- * target; `sourceSize` is that of all source contents.
+ * Splits the target into windows whose source and target are each at most `max` bytes. `pieces`
+ * must be in order and cover the target. `sourceSize` is the total size of all source files.
  */
 export function windowsOf(
   pieces: readonly Piece[],
   sourceSize: number,
-  most: number
+  max: number
 ): readonly Window[] {
   const end = pieces[pieces.length - 1]?.target.end ?? 0
   if (end === 0) return []
-  if (end <= most && sourceSize <= most) {
+  if (end <= max && sourceSize <= max) {
     return [{ target: { start: 0, end }, source: { start: 0, end: sourceSize } }]
   }
   const windows: Window[] = []
   let group: Piece[] = []
-  const close = (): void => {
+  const closeWindow = (): void => {
     const [first, last] = [group[0], group[group.length - 1]]
     if (first === undefined || last === undefined) return
     const target = { start: first.target.start, end: last.target.end }
-    const before = windows[windows.length - 1]?.source.end ?? 0
-    windows.push({ target, source: widened(hullOf(group), before, { sourceSize, most }) })
+    const previousEnd = windows[windows.length - 1]?.source.end ?? 0
+    windows.push({ target, source: expandToWindow(sourceHull(group), previousEnd, { sourceSize, most: max }) })
     group = []
   }
-  for (const piece of pieces.flatMap((one) => sliced(one, most))) {
+  for (const piece of pieces.flatMap((pair) => sliceLargeFile(pair, max))) {
     if (piece.target.end === piece.target.start) continue
-    if (group.length > 0 && !fits([...group, piece], most)) close()
+    if (group.length > 0 && !fits([...group, piece], max)) closeWindow()
     group.push(piece)
   }
-  close()
+  closeWindow()
   return windows
 }
 
-function fits(group: readonly Piece[], most: number): boolean {
+function fits(group: readonly Piece[], max: number): boolean {
   const [first, last] = [group[0], group[group.length - 1]]
   if (first === undefined || last === undefined) return true
-  const hull = hullOf(group)
+  const hull = sourceHull(group)
   return (
-    last.target.end - first.target.start <= most && (hull === null || hull.end - hull.start <= most)
+    last.target.end - first.target.start <= max && (hull === null || hull.end - hull.start <= max)
   )
 }
 
-/** Large contents in slices of half a window, each beside its share of the partner, and more. */
-function sliced({ target, partner }: Piece, most: number): readonly Piece[] {
+/** Splits a large file into half-window slices, each paired with a padded part of its source. */
+function sliceLargeFile({ target, partner }: Piece, max: number): readonly Piece[] {
   const size = target.end - target.start
   const partnerSize = partner === null ? 0 : partner.end - partner.start
-  if (size <= most && partnerSize <= most) return [{ target, partner }]
-  const step = Math.max(1, Math.floor(most / 2))
-  const margin = Math.floor(most / 4)
+  if (size <= max && partnerSize <= max) return [{ target, partner }]
+  const step = Math.max(1, Math.floor(max / 2))
+  const margin = Math.floor(max / 4)
   const slices: Piece[] = []
   for (let from = 0; from < size; from += step) {
     const to = Math.min(size, from + step)
     slices.push({
       target: { start: target.start + from, end: target.start + to },
-      partner: partner === null ? null : shareOf(partner, { from, to, size, margin, most })
+      partner: partner === null ? null : proportionalRange(partner, { from, to, size, margin, most: max })
     })
   }
   return slices
 }
 
-function shareOf(
+function proportionalRange(
   partner: Range,
   slice: {
     readonly from: number
@@ -87,14 +88,14 @@ function shareOf(
     readonly most: number
   }
 ): Range {
-  const { from, to, size, margin, most } = slice
+  const { from, to, size, margin, most: max } = slice
   const partnerSize = partner.end - partner.start
   const start = Math.max(0, Math.floor((from * partnerSize) / size) - margin)
   const end = Math.min(partnerSize, Math.ceil((to * partnerSize) / size) + margin)
-  return { start: partner.start + start, end: partner.start + Math.min(end, start + most) }
+  return { start: partner.start + start, end: partner.start + Math.min(end, start + max) }
 }
 
-function hullOf(group: readonly Piece[]): Range | null {
+function sourceHull(group: readonly Piece[]): Range | null {
   let hull: Range | null = null
   for (const { partner } of group) {
     if (partner === null) continue
@@ -106,15 +107,15 @@ function hullOf(group: readonly Piece[]): Range | null {
   return hull
 }
 
-/** The hull, widened evenly to a whole window; without one the range around `before`. */
-function widened(
+/** Expands `hull` evenly to a full window. Without a hull, centres the window on `previousEnd`. */
+function expandToWindow(
   hull: Range | null,
-  before: number,
-  { sourceSize, most }: { readonly sourceSize: number; readonly most: number }
+  previousEnd: number,
+  { sourceSize, most: max }: { readonly sourceSize: number; readonly most: number }
 ): Range {
-  const near = hull ?? { start: Math.min(before, sourceSize), end: Math.min(before, sourceSize) }
-  const size = Math.min(most, sourceSize)
-  const spare = size - (near.end - near.start)
-  const start = Math.max(0, Math.min(sourceSize - size, near.start - Math.floor(spare / 2)))
-  return { start, end: Math.max(near.end, start + size) }
+  const centre = hull ?? { start: Math.min(previousEnd, sourceSize), end: Math.min(previousEnd, sourceSize) }
+  const size = Math.min(max, sourceSize)
+  const spare = size - (centre.end - centre.start)
+  const start = Math.max(0, Math.min(sourceSize - size, centre.start - Math.floor(spare / 2)))
+  return { start, end: Math.max(centre.end, start + size) }
 }
