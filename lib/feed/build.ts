@@ -1,3 +1,4 @@
+/** Writes a complete static (immutable) core into the store from its blocks. */
 import Hypercore from 'hypercore'
 import { assert } from '../base/assert.ts'
 import { alloc, equal, fromHex, fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
@@ -10,42 +11,42 @@ import { keyPairFromSeed } from '../trust/keys.ts'
 import type { Cores } from './cores.ts'
 import { atDoor } from './failure.ts'
 
-/** Up to here all blocks are appended at once; above, memory would grow with the core. */
-const atOnceBytesMax = 16 * MIB
+/** Larger cores are appended in batches to bound memory use. */
+const maxSingleAppendBytes = 16 * MIB
 const batchBytes = 2 * MIB
 
 export interface BuildTools {
   readonly cores: Cores
   readonly dice: Dice
   readonly disk: Disk
-  /** File that names the throw-away core while one exists. */
+  /** File that records the temporary core while one exists. */
   readonly journal: string
 }
 
 /**
- * Writes a whole static core from its blocks. Nothing of it may be stored before. Throws
- * `HASH_MISMATCH` and leaves nothing if the blocks are not those of the key.
+ * Builds a core that must not be in the store yet, even partially. Throws `HASH_MISMATCH` and
+ * stores nothing if the blocks do not match the key.
  */
 export async function buildCore(
-  tools: BuildTools,
+  deps: BuildTools,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
   await atDoor('build core', async () => {
-    if (ref.bytes <= atOnceBytesMax) await buildAtOnce(tools, ref, blocks)
-    else await buildInBatches(tools, ref, blocks)
+    if (ref.bytes <= maxSingleAppendBytes) await buildAtOnce(deps, ref, blocks)
+    else await buildInBatches(deps, ref, blocks)
   })
-  if (await tools.cores.isWhole(ref.key, ref.blocks)) return
-  await tools.cores.erase(ref.key)
-  throw wrongBlocks(ref)
+  if (await deps.cores.isWhole(ref.key, ref.blocks)) return
+  await deps.cores.erase(ref.key)
+  throw keyMismatchError(ref)
 }
 
-function wrongBlocks(ref: CoreRef): OtaError {
+function keyMismatchError(ref: CoreRef): OtaError {
   const facts = { key: toHex(ref.key), blocks: ref.blocks }
-  return new OtaError('HASH_MISMATCH', 'the blocks do not make the core that is named', { facts })
+  return new OtaError('HASH_MISMATCH', 'the blocks do not match the core key', { facts })
 }
 
-/** One append with an empty signature: a static core takes all its blocks or none. */
+/** A static core accepts only a single append of all its blocks, with an empty signature. */
 async function buildAtOnce(
   { cores }: BuildTools,
   ref: CoreRef,
@@ -57,7 +58,7 @@ async function buildAtOnce(
     hasher.push(block)
     all.push(block)
   }
-  if (!equal(hasher.core().key, ref.key)) throw wrongBlocks(ref)
+  if (!equal(hasher.core().key, ref.key)) throw keyMismatchError(ref)
   const prologue = { hash: hasher.treeHash(), length: all.length }
   const manifest = { version: 1, quorum: 0, signers: [], prologue }
   const core = cores.store.session({ active: false }).get({ manifest, active: false })
@@ -70,15 +71,15 @@ async function buildAtOnce(
 }
 
 /**
- * A throw-away core in the same store, then its static twin over the same blocks. Both share one
- * storage record: the source is never opened again, and its key is journaled until it is forgotten.
+ * Appends to a temporary writable core, then converts it to a static one. The two share a storage
+ * record, so the temporary core is never reopened. Its key is journaled for crash recovery.
  */
 async function buildInBatches(
-  { cores, dice, disk, journal }: BuildTools,
+  { cores, dice: random, disk, journal }: BuildTools,
   ref: CoreRef,
   blocks: AsyncIterable<Bytes>
 ): Promise<void> {
-  const pair = keyPairFromSeed(dice.fill(alloc(32)))
+  const pair = keyPairFromSeed(random.fill(alloc(32)))
   const keyPair = { publicKey: pair.key, secretKey: pair.secret }
   const manifest = { version: 1, signers: [{ publicKey: pair.key }] }
   const source = Hypercore.key(manifest)
@@ -87,10 +88,10 @@ async function buildInBatches(
   const core = store.get({ manifest, keyPair, active: false })
   try {
     await core.ready()
-    if (!equal(await appendBatches(core, blocks), ref.key)) throw wrongBlocks(ref)
-    const made = await store.staticify(core)
-    assert(equal(made.key, ref.key), 'the key from blocks alone is that of the static core')
-    await made.close()
+    if (!equal(await appendBatches(core, blocks), ref.key)) throw keyMismatchError(ref)
+    const staticCore = await store.staticify(core)
+    assert(equal(staticCore.key, ref.key), 'the computed key matches the static core')
+    await staticCore.close()
   } catch (error) {
     await core.close()
     await cores.erase(source)
@@ -120,13 +121,13 @@ async function appendBatches(core: Hypercore, blocks: AsyncIterable<Bytes>): Pro
   return hasher.core().key
 }
 
-/** At start: deletes the throw-away core of a build that a crash cut off before its static twin. */
+/** Runs at startup. Deletes the temporary core of a build that a crash interrupted. */
 export async function clearHalfBuilt({ cores, disk, journal }: BuildTools): Promise<void> {
   const line = await disk.read(journal)
   if (line === null) return
   const [source = '', target = ''] = toText(line).trim().split(' ')
   if (source.length === 64 && target.length === 64) {
-    // With the twin in place both names share one record, and deleting one deletes both.
+    // If the static core exists, the two share a record and deleting one would delete both.
     if (!(await cores.isStored(fromHex(target)))) await cores.erase(fromHex(source))
   }
   await disk.remove(journal)

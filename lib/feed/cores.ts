@@ -4,43 +4,43 @@ import { assert } from '../base/assert.ts'
 import { toHex, type Bytes } from '../base/bytes.ts'
 import { atDoor } from './failure.ts'
 
-/** The key of the feed that this signer's key pair writes. */
+/** The key of the feed written by the signer with this public key. */
 export function feedKey(publicKey: Bytes): Bytes {
   return Hypercore.key({ version: 1, signers: [{ publicKey }] })
 }
 
 /**
- * Cores of one store by key, without serving or asking anybody: sessions made here open no channel
- * by themselves. Serving needs none, the store opens a core when a peer asks for it.
+ * Opens, inspects and deletes the cores of a corestore. Sessions are passive by default and open no
+ * replication channels. Serving needs no session: the store opens a core when a peer asks.
  */
 export class Cores {
   readonly store: Corestore
-  readonly #quiet: Corestore
-  readonly #gate: Gate
+  readonly #passiveStore: Corestore
+  readonly #deletionGuard: DeletionGuard
 
-  /** `servesAll`: false, and peers get only what is being read or fetched here. */
+  /** If `servesAll` is false, only cores with an active session are served. */
   constructor(store: Corestore, { servesAll = true } = {}) {
     this.store = store
-    this.#quiet = store.session({ active: false })
-    this.#gate = new Gate(store, servesAll)
-    this.#gate.guard(this.#quiet)
+    this.#passiveStore = store.session({ active: false })
+    this.#deletionGuard = new DeletionGuard(store, servesAll)
+    this.#deletionGuard.guard(this.#passiveStore)
   }
 
-  /** Serves over a connection, and opens no core there by itself. */
+  /** Serves cores over a connection without opening any channel on it. */
   replicate(stream: object): void {
-    this.#quiet.replicate(stream)
+    this.#passiveStore.replicate(stream)
   }
 
-  /** A session that opens no channel; close it. */
+  /** Opens a passive session. The caller must close it. */
   async open(key: Bytes): Promise<Hypercore> {
-    const core = this.#quiet.get({ key, active: false })
+    const core = this.#passiveStore.get({ key, active: false })
     await atDoor('open core', async () => await core.ready())
     return core
   }
 
-  /** A session that downloads: the channels it is given attach, and later ones by themselves. */
+  /** Opens a downloading session. It attaches to future connections automatically. */
   async openActive(key: Bytes): Promise<Hypercore> {
-    const core = this.#quiet.get({ key })
+    const core = this.#passiveStore.get({ key })
     await atDoor('open core', async () => await core.ready())
     return core
   }
@@ -59,14 +59,14 @@ export class Cores {
     }
   }
 
-  /** Block bytes of all static cores; of sparse ones by the average block. */
+  /** Total block bytes of all static cores. Sparse cores are estimated by average block size. */
   async storedBytes(): Promise<number> {
     let bytes = 0
     for await (const discoveryKey of this.store.list()) {
-      const core = this.#quiet.get({ discoveryKey, active: false })
+      const core = this.#passiveStore.get({ discoveryKey, active: false })
       await atDoor('open core', async () => await core.ready())
       try {
-        if ((core.core.header?.manifest?.prologue ?? null) !== null) bytes += await heldBytes(core)
+        if ((core.core.header?.manifest?.prologue ?? null) !== null) bytes += await estimateStoredBytes(core)
       } finally {
         await core.close()
       }
@@ -74,17 +74,17 @@ export class Cores {
     return bytes
   }
 
-  /** Takes the core out of memory, with its channels; all sessions of it must be closed. */
+  /** Evicts a core and its channels from memory. All its sessions must be closed. */
   async unload(key: Bytes): Promise<void> {
     await this.store.cores.get(toHex(Hypercore.discoveryKey(key)))?.close()
   }
 
   /**
-   * Deletes a core, its channels first: a sparse copy left in place would make the whole one built
-   * over it sparse again, silently. No peer can have it opened meanwhile.
+   * Closes the channels of a core and deletes it, blocking peers from opening it meanwhile. A
+   * leftover sparse copy would silently make a rebuilt core sparse again.
    */
   async erase(key: Bytes): Promise<void> {
-    await this.#gate.shut(Hypercore.discoveryKey(key), async () => {
+    await this.#deletionGuard.shut(Hypercore.discoveryKey(key), async () => {
       if (await this.isStored(key)) {
         const core = await this.open(key)
         const record = core.state.storage.core
@@ -98,7 +98,7 @@ export class Cores {
     })
   }
 
-  /** Gives the disk of a core back, as far as the storage does. */
+  /** Frees the disk space of a core, as far as the storage allows. */
   async clear(key: Bytes): Promise<void> {
     if (!(await this.isStored(key))) return
     const core = await this.open(key)
@@ -112,18 +112,18 @@ export class Cores {
   }
 }
 
-async function heldBytes(core: Hypercore): Promise<number> {
-  let held = 0
-  for (let i = 0; i < core.length; i += 1) if (await core.has(i)) held += 1
-  return core.length === 0 ? 0 : Math.round((core.byteLength * held) / core.length)
+async function estimateStoredBytes(core: Hypercore): Promise<number> {
+  let storedCount = 0
+  for (let i = 0; i < core.length; i += 1) if (await core.has(i)) storedCount += 1
+  return core.length === 0 ? 0 : Math.round((core.byteLength * storedCount) / core.length)
 }
 
 /**
- * Keeps peers from having a core opened while it is deleted: a store opens what a peer asks for,
- * and one that vanishes in between costs the connection and the orderly end of the store.
+ * Stops peers from opening a core while it is being deleted. A core that disappears while opening
+ * breaks the connection and prevents a clean shutdown of the store.
  */
-class Gate {
-  readonly #shut = new Set<string>()
+class DeletionGuard {
+  readonly #blocked = new Set<string>()
   readonly #opening = new Map<string, Set<Promise<void>>>()
   readonly #attach: Corestore['_attachMaybe']
 
@@ -132,42 +132,42 @@ class Gate {
     const attach = store._attachMaybe.bind(store)
     this.#attach = async (muxer, discoveryKey) => {
       const name = toHex(discoveryKey)
-      if (this.#shut.has(name)) return
+      if (this.#blocked.has(name)) return
       const sessions = store.cores.get(name)?.replicator.activeSessions ?? 0
       if (!servesAll && sessions === 0) return
       const attaching = attach(muxer, discoveryKey)
-      const all = this.#opening.get(name) ?? new Set()
-      this.#opening.set(name, all.add(attaching))
+      const pending = this.#opening.get(name) ?? new Set()
+      this.#opening.set(name, pending.add(attaching))
       try {
         await attaching
       } finally {
-        all.delete(attaching)
-        if (all.size === 0) this.#opening.delete(name)
+        pending.delete(attaching)
+        if (pending.size === 0) this.#opening.delete(name)
       }
     }
     this.guard(store)
   }
 
-  /** What peers ask for over streams of this session passes the gate too. */
+  /** Applies the guard to peer requests on this session's streams. */
   guard(session: Corestore): void {
     session._attachMaybe = this.#attach
   }
   /* oxlint-enable no-underscore-dangle */
 
-  async shut(discoveryKey: Bytes, deed: () => Promise<void>): Promise<void> {
+  async shut(discoveryKey: Bytes, action: () => Promise<void>): Promise<void> {
     const name = toHex(discoveryKey)
-    this.#shut.add(name)
+    this.#blocked.add(name)
     try {
       const opening = this.#opening.get(name)
       if (opening !== undefined) await Promise.allSettled(opening)
-      await deed()
+      await action()
     } finally {
-      this.#shut.delete(name)
+      this.#blocked.delete(name)
     }
   }
 }
 
-/** Closes a store. One core that failed to open would leave the storage open, and its lock held. */
+/** Closes a store and its storage, which would stay locked if any core had failed to open. */
 export async function closeStore(store: Corestore): Promise<void> {
   try {
     await store.close()

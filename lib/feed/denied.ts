@@ -1,12 +1,11 @@
 import { fromText, toHex, toText, type Bytes } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 
-/** Why a feed is never opened again. */
 export type Reason = 'fork' | 'junk'
 
 /**
- * Feeds this node never opens again, each with its proof, as plain files: hypercore forgets over a
- * restart that it froze a core (S26, S29).
+ * Feeds that must never be reopened, each stored as a file with its proof. Needed because hypercore
+ * forgets on restart that it froze a core (S26, S29).
  */
 export class Denied {
   readonly #disk: Disk
@@ -19,20 +18,20 @@ export class Denied {
   }
 
   static async open(disk: Disk, folder: string): Promise<Denied> {
-    const denied = new Denied(disk, folder)
+    const denylist = new Denied(disk, folder)
     for (const name of await disk.list(folder)) {
       const match = /^([0-9a-f]{64})\.(fork|junk)$/.exec(name)
       const [, feed, reason] = match ?? []
-      if (feed !== undefined) denied.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
+      if (feed !== undefined) denylist.#feeds.set(feed, reason === 'fork' ? 'fork' : 'junk')
     }
-    return denied
+    return denylist
   }
 
   reason(feed: Bytes): Reason | null {
     return this.#feeds.get(toHex(feed)) ?? null
   }
 
-  /** On disk before it returns; a second reason for the same feed changes nothing. */
+  /** Persists the entry before returning. Does nothing if the feed is already listed. */
   async add(feed: Bytes, reason: Reason, proof: unknown): Promise<void> {
     const hex = toHex(feed)
     if (this.#feeds.has(hex)) return
@@ -42,7 +41,7 @@ export class Denied {
     await this.#disk.writeDurable(`${this.#folder}/${hex}.${reason}`, fromText(text))
   }
 
-  /** The proof as it was kept, for people; null if there is none. */
+  /** The stored proof as JSON text, or null. */
   async proof(feed: Bytes): Promise<string | null> {
     const reason = this.reason(feed)
     if (reason === null) return null
@@ -51,9 +50,7 @@ export class Denied {
   }
 }
 
-/**
- * Buffers become `{"type":"Buffer","data":[…]}` before a replacer sees them; both forms are bytes.
- */
+/** JSON replacer. Also handles Buffers, which arrive as `{"type":"Buffer","data":[…]}`. */
 function bytesAsHex(_name: string, value: unknown): unknown {
   if (value instanceof Uint8Array) return toHex(value)
   if (typeof value !== 'object' || value === null || !('data' in value)) return value

@@ -1,50 +1,49 @@
+/** Translates errors from hypercore, corestore and their storage into `OtaError`s. */
 import type { Code } from '../base/codes.ts'
 import { errorCode, isOtaError, OtaError } from '../base/errors.ts'
 
-const couldNotWrite = 'the core store could not write'
+const writeFailedMessage = 'the core store could not write'
 
-/** Messages of the stores below that have no code of their own, and ours for them. */
-const byMessage: readonly (readonly [string, Code, string])[] = [
+/** Storage errors that have no code: message fragment, our code, our message. */
+const knownMessages: readonly (readonly [string, Code, string])[] = [
   ['could not be locked', 'LOCKED', 'another process has the core store open'],
   ['moved unsafely', 'STORE_MOVED', 'it was copied or moved, and a copy would fork its feeds'],
-  ['Batch was not applied', 'NO_SPACE', couldNotWrite],
-  ['No space left', 'NO_SPACE', couldNotWrite]
+  ['Batch was not applied', 'NO_SPACE', writeFailedMessage],
+  ['No space left', 'NO_SPACE', writeFailedMessage]
 ]
 
 const hints: Readonly<Partial<Record<Code, string>>> = {
-  LOCKED: 'one home has one daemon: stop the other one, or use another --home',
-  NO_SPACE: 'free space on the disk: a node goes on by itself, a command is to be run again',
-  // The marks beside the cores stay: nothing is appended before peers have brought the feed back.
+  LOCKED: 'only one daemon can use a home: stop the other one, or use another --home',
+  NO_SPACE: 'free some disk space; a node resumes automatically, a command must be run again',
+  // The high-water marks must stay: they block appends until peers have restored the feed.
   STORE_MOVED:
-    'go on where it was made; if that is lost, remove store/cores of this home, and nothing else'
+    'use the original location; if it is lost, remove store/cores of this home, and nothing else'
 }
 
-/**
- * Gives an error of hypercore, corestore or their storage one of our codes; ours pass unchanged.
- */
-export function translated(error: unknown, what: string): unknown {
+/** An `OtaError` is returned unchanged. `operation` prefixes the message. */
+export function translated(error: unknown, operation: string): unknown {
   if (isOtaError(error) || !(error instanceof Error)) return error
   const code = errorCode(error)
   if (code === 'REQUEST_TIMEOUT') {
-    return new OtaError('TIMEOUT', `${what}: no peer answered in time`, { cause: error })
+    return new OtaError('TIMEOUT', `${operation}: no peer answered in time`, { cause: error })
   }
-  for (const [part, ours, text] of byMessage) {
-    if (!error.message.includes(part)) continue
-    return new OtaError(ours, `${what}: ${text}`, { cause: error, hint: hints[ours] ?? '' })
+  for (const [fragment, otaCode, text] of knownMessages) {
+    if (!error.message.includes(fragment)) continue
+    return new OtaError(otaCode, `${operation}: ${text}`, { cause: error, hint: hints[otaCode] ?? '' })
   }
-  return new OtaError('INTERNAL', `${what}: ${error.message}`, { cause: error })
+  return new OtaError('INTERNAL', `${operation}: ${error.message}`, { cause: error })
 }
 
-/** The storage of cores met a full disk; it takes no write until it is opened anew. */
+/** Whether the storage hit a full disk. It then rejects writes until it is reopened. */
 export function isStoreFull(error: unknown): boolean {
-  return isOtaError(error, 'NO_SPACE') && error.message.endsWith(couldNotWrite)
+  return isOtaError(error, 'NO_SPACE') && error.message.endsWith(writeFailedMessage)
 }
 
-/** Runs `deed` and translates what it throws. */
-export async function atDoor<T>(what: string, deed: () => Promise<T>): Promise<T> {
+/** Runs `action` and translates any error it throws. */
+export async function atDoor<T>(operation: string, action: () => Promise<T>): Promise<T> {
   try {
-    return await deed()
+    return await action()
   } catch (error) {
-    throw translated(error, what)
+    throw translated(error, operation)
   }
 }

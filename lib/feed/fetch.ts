@@ -10,28 +10,27 @@ import { Asking } from './peers/asking.ts'
 import { Shelf } from './peers/shelf.ts'
 import { Sources, type SourcePorts } from './peers/sources.ts'
 
-/** How often the peers are looked over. */
-const lookEveryMs = 250
-/** With another way left, one that gives no block in this time is left. */
-const patienceMs = 15 * SECOND
-/** The same, where every connected peer was asked and none shows a block that is missing. */
-const hopelessMs = 2 * SECOND
+const pollIntervalMs = 250
+/** Stall timeout when another route is available. */
+const routeStallMs = 15 * SECOND
+/** Shorter stall timeout once all peers were tried and none advertises a missing block. */
+const unavailableStallMs = 2 * SECOND
 
 export interface FetchOptions {
-  /** No block within this time ends the fetch; what came stays and is not asked again. */
+  /** The download fails if no block arrives for this long. Received blocks are kept. */
   readonly stallMs: number
   readonly signal: AbortSignal | undefined
-  /** A block came (its bytes), or the peers were looked over (0). */
+  /** Called with the size of each received block, and with 0 on each poll. */
   readonly onBytes: (bytes: number) => void
-  /** Who is asked where no peer gives anything; nobody unless told. */
+  /** Optional fallback for when no peer delivers. */
   readonly relief?: MakeRelief | undefined
 }
 
-/** What is asked for now, and how much of it is here. */
+/** Progress on the currently requested blocks. */
 export interface Need {
   readonly blocks: number
   readonly blocksNeeded: number
-  /** Stored bytes that still have to come; an estimate where single sizes are not known. */
+  /** Bytes still to download, estimated from the average block size. */
   readonly bytesLeft: number
   readonly peers: number
 }
@@ -39,89 +38,89 @@ export interface Need {
 interface Wait {
   readonly index: number
   readonly sinceMs: number
-  /** Fails after this time whatever else comes. */
+  /** Timeout for this wait, even if other blocks keep arriving. */
   readonly withinMs: number
   readonly came: Promise<Bytes>
   readonly fail: (error: unknown) => void
   readonly give: (block: Bytes) => void
 }
 
-/** One core being fetched, sparse: what is needed is asked for, the rest never. */
+/** A sparse download of one core: only the requested blocks are fetched. */
 export class Fetch {
-  readonly #ports: Omit<SourcePorts, 'onBroken'>
+  readonly #deps: Omit<SourcePorts, 'onBroken'>
   readonly #core: Hypercore
   readonly #options: FetchOptions
-  readonly #sources: Sources
-  readonly #asking: Asking
-  readonly #shelf = new Shelf()
-  readonly #waits = new Set<Wait>()
-  readonly #relief: Relief | null
-  /** When a block came last, and when one came from a peer. */
-  #blockMs: number
-  #peerMs: number
+  readonly #peerSelector: Sources
+  readonly #scheduler: Asking
+  readonly #cache = new Shelf()
+  readonly #waiters = new Set<Wait>()
+  readonly #mirrorFallback: Relief | null
+  /** Arrival time of the last block from any source, and of the last from a peer. */
+  #lastBlockMs: number
+  #lastPeerBlockMs: number
   readonly #onAbort = (): void => this.stop(this.#options.signal?.reason)
-  #cancelLook: () => void = noop
+  #cancelPoll: () => void = noop
   #needed = 0
-  #average = 0
-  #isLastWay = true
-  #isLooking = false
-  #stopped: unknown = null
+  #averageBlockBytes = 0
+  #isLastRoute = true
+  #isPolling = false
+  #stopError: unknown = null
   #closed = false
 
-  /** `core` is ready, and closed by `close`. */
-  constructor(ports: Omit<SourcePorts, 'onBroken'>, core: Hypercore, options: FetchOptions) {
-    this.#ports = ports
+  /** `core` must be ready. `close` closes it. */
+  constructor(deps: Omit<SourcePorts, 'onBroken'>, core: Hypercore, options: FetchOptions) {
+    this.#deps = deps
     this.#core = core
     this.#options = options
-    this.#blockMs = this.#peerMs = ports.clock.steadyMs()
-    const broken = (error: unknown): void => this.stop(error)
-    this.#sources = new Sources({ ...ports, onBroken: broken }, core)
-    const came = (index: number, block: Bytes): void => {
-      this.#asking.forget(index)
-      this.#came(index, block)
+    this.#lastBlockMs = this.#lastPeerBlockMs = deps.clock.steadyMs()
+    const onStoreError = (error: unknown): void => this.stop(error)
+    this.#peerSelector = new Sources({ ...deps, onBroken: onStoreError }, core)
+    const onBlock = (index: number, block: Bytes): void => {
+      this.#scheduler.forget(index)
+      this.#onBlock(index, block)
     }
-    this.#asking = new Asking(
+    this.#scheduler = new Asking(
       {
-        clock: ports.clock,
-        isLeft: (peer) => this.#sources.isLeft(peer),
+        clock: deps.clock,
+        isLeft: (peer) => this.#peerSelector.isLeft(peer),
         came: (index, block, from) => {
-          this.#peerMs = ports.clock.steadyMs()
-          this.#sources.noteBlock(from, block.byteLength)
-          this.#came(index, block)
+          this.#lastPeerBlockMs = deps.clock.steadyMs()
+          this.#peerSelector.noteBlock(from, block.byteLength)
+          this.#onBlock(index, block)
         }
       },
       core
     )
-    this.#relief = options.relief?.(core, { came, broken, onAlarm: ports.onAlarm }) ?? null
+    this.#mirrorFallback = options.relief?.(core, { came: onBlock, broken: onStoreError, onAlarm: deps.onAlarm }) ?? null
     core.on('close', () => this.stop(closedError()))
     options.signal?.addEventListener('abort', this.#onAbort, { once: true })
   }
 
   get need(): Need {
     return {
-      blocks: this.#needed - this.#asking.missing.size,
+      blocks: this.#needed - this.#scheduler.missing.size,
       blocksNeeded: this.#needed,
-      bytesLeft: Math.round(this.#asking.missing.size * this.#average),
-      peers: this.#sources.answering.length
+      bytesLeft: Math.round(this.#scheduler.missing.size * this.#averageBlockBytes),
+      peers: this.#peerSelector.answering.length
     }
   }
 
-  /** Whether there is another way to the same tree: then this one need not be waited for long. */
+  /** Set to false if another route to the tree remains, so that this one times out sooner. */
   set isLastWay(isLast: boolean) {
-    this.#isLastWay = isLast
+    this.#isLastRoute = isLast
   }
 
   /**
-   * A block, from disk or from a peer. `NO_PEERS`, `TIMEOUT`, or the reason of the signal;
-   * `withinMs` bounds this one wait.
+   * Returns a block from disk or a peer, waiting at most `withinMs`. Throws `NO_PEERS`, `TIMEOUT`
+   * or the abort reason.
    */
   async block(index: number, withinMs = Infinity): Promise<Bytes> {
     try {
-      const held = this.#shelf.read(index) ?? (await this.here(index, withinMs))
-      if (held !== null) return held
+      const inMemory = this.#cache.read(index) ?? (await this.here(index, withinMs))
+      if (inMemory !== null) return inMemory
       const block = await this.#core.get(index, { wait: false })
-      assert(block !== null, 'a block that is held can be read')
-      this.#shelf.wasRead(index, block)
+      assert(block !== null, 'a stored block can be read')
+      this.#cache.wasRead(index, block)
       return block
     } catch (error) {
       this.#options.signal?.throwIfAborted()
@@ -129,133 +128,133 @@ export class Fetch {
     }
   }
 
-  /** Waits until a block is stored; the block itself if it had to come. Errors of `block`. */
+  /** Waits until a block is stored. Returns it only if it was downloaded. Throws like `block`. */
   async here(index: number, withinMs = Infinity): Promise<Bytes | null> {
-    if (this.#stopped !== null) throw this.#stopped
+    if (this.#stopError !== null) throw this.#stopError
     if (await this.#core.has(index)) return null
-    const wait = this.#wait(index, withinMs)
+    const waiter = this.#addWaiter(index, withinMs)
     try {
-      // It may have come between the look and the wait.
-      return (await this.#core.has(index)) ? null : await wait.came
+      // The block may have arrived before the waiter was registered.
+      return (await this.#core.has(index)) ? null : await waiter.came
     } finally {
-      this.#waits.delete(wait)
+      this.#waiters.delete(waiter)
     }
   }
 
-  /** Asks for all of these, in ascending order; `block` then waits for them one by one. */
+  /** Requests these blocks, given in ascending order. Use `block` to wait for each. */
   async ask(blocks: readonly number[], average: number): Promise<void> {
     const missing = await this.missing(blocks)
-    if (this.#closed || this.#stopped !== null) return
+    if (this.#closed || this.#stopError !== null) return
     this.#needed = blocks.length
-    this.#average = average
+    this.#averageBlockBytes = average
     if (missing.length > 0) this.#start()
-    this.#asking.want(missing, average)
+    this.#scheduler.want(missing, average)
   }
 
-  /** Those of `blocks` that are not held. */
+  /** Returns those of `blocks` that are not stored. */
   async missing(blocks: readonly number[]): Promise<readonly number[]> {
     const missing: number[] = []
     for (const index of blocks) if (!(await this.#core.has(index))) missing.push(index)
     return missing
   }
 
-  /** Asks for nothing more, and ends every wait with `error`. */
+  /** Stops requesting and rejects all waiters with `error`. */
   stop(error: unknown): void {
-    this.#stopped ??= error
-    this.#asking.close()
-    for (const wait of this.#waits) wait.fail(error)
-    this.#waits.clear()
+    this.#stopError ??= error
+    this.#scheduler.close()
+    for (const waiter of this.#waiters) waiter.fail(error)
+    this.#waiters.clear()
   }
 
   async close(): Promise<void> {
     this.#closed = true
     this.#options.signal?.removeEventListener('abort', this.#onAbort)
-    this.#cancelLook()
-    this.#relief?.close()
-    this.#asking.close()
+    this.#cancelPoll()
+    this.#mirrorFallback?.close()
+    this.#scheduler.close()
     await this.#core.close()
   }
 
-  /** Peers are looked for only once something is missing. */
+  /** Starts peer selection. Deferred until a block is actually missing. */
   #start(): void {
-    if (this.#isLooking || this.#closed || this.#stopped !== null) return
-    this.#isLooking = true
-    this.#sources.start()
-    this.#look()
+    if (this.#isPolling || this.#closed || this.#stopError !== null) return
+    this.#isPolling = true
+    this.#peerSelector.start()
+    this.#poll()
   }
 
-  #wait(index: number, withinMs: number): Wait {
+  #addWaiter(index: number, withinMs: number): Wait {
     let [give, fail]: [Wait['give'], Wait['fail']] = [noop, noop]
-    const came = new Promise<Bytes>((resolve, reject) => {
+    const promise = new Promise<Bytes>((resolve, reject) => {
       give = resolve
       fail = reject
     })
-    // Whoever waits hears of it; who found the block on disk does not care.
-    came.catch(noop)
-    const wait = { index, sinceMs: this.#ports.clock.steadyMs(), withinMs, came, give, fail }
-    this.#waits.add(wait)
+    // The promise is never awaited if the block turns out to be on disk.
+    promise.catch(noop)
+    const waiter = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, came: promise, give, fail }
+    this.#waiters.add(waiter)
     this.#start()
-    this.#asking.wantFirst(index)
-    return wait
+    this.#scheduler.wantFirst(index)
+    return waiter
   }
 
-  #look(): void {
+  #poll(): void {
     if (this.#closed) return
-    this.#cancelLook = this.#ports.clock.after(lookEveryMs, () => this.#look())
-    this.#sources.look(this.#asking.missing, this.need.bytesLeft, this.#waits.size > 0)
-    this.#asking.look()
-    this.#askRelief()
-    this.#endWaits(this.#ports.clock.steadyMs())
+    this.#cancelPoll = this.#deps.clock.after(pollIntervalMs, () => this.#poll())
+    this.#peerSelector.look(this.#scheduler.missing, this.need.bytesLeft, this.#waiters.size > 0)
+    this.#scheduler.look()
+    this.#pollMirrors()
+    this.#expireWaiters(this.#deps.clock.steadyMs())
     this.#options.onBytes(0)
   }
 
-  #askRelief(): void {
-    if (this.#relief === null) return
+  #pollMirrors(): void {
+    if (this.#mirrorFallback === null) return
     const missing = new Set([
-      ...this.#asking.missing,
-      ...[...this.#waits].map(({ index }) => index)
+      ...this.#scheduler.missing,
+      ...[...this.#waiters].map(({ index }) => index)
     ])
-    const idleMs = this.#ports.clock.steadyMs() - this.#peerMs
-    this.#relief.look(missing, { idleMs, hasPeers: this.#sources.answering.length > 0 })
+    const idleMs = this.#deps.clock.steadyMs() - this.#lastPeerBlockMs
+    this.#mirrorFallback.look(missing, { idleMs, hasPeers: this.#peerSelector.answering.length > 0 })
   }
 
-  /** It is stored. */
-  #came(index: number, block: Bytes): void {
-    this.#blockMs = this.#ports.clock.steadyMs()
-    this.#shelf.put(index, block)
+  /** Called once a block is stored. */
+  #onBlock(index: number, block: Bytes): void {
+    this.#lastBlockMs = this.#deps.clock.steadyMs()
+    this.#cache.put(index, block)
     this.#options.onBytes(block.byteLength)
-    for (const wait of this.#waits) if (wait.index === index) wait.give(block)
+    for (const waiter of this.#waiters) if (waiter.index === index) waiter.give(block)
   }
 
-  #endWaits(nowMs: number): void {
-    const limitMs = this.#limitMs()
-    for (const wait of this.#waits) {
-      const isLate = nowMs - wait.sinceMs >= wait.withinMs
-      if (!isLate && nowMs - Math.max(wait.sinceMs, this.#blockMs) < limitMs) continue
-      this.#waits.delete(wait)
-      wait.fail(this.#lateError(Math.min(limitMs, wait.withinMs)))
+  #expireWaiters(nowMs: number): void {
+    const limitMs = this.#stallTimeoutMs()
+    for (const waiter of this.#waiters) {
+      const isLate = nowMs - waiter.sinceMs >= waiter.withinMs
+      if (!isLate && nowMs - Math.max(waiter.sinceMs, this.#lastBlockMs) < limitMs) continue
+      this.#waiters.delete(waiter)
+      waiter.fail(this.#timeoutError(Math.min(limitMs, waiter.withinMs)))
     }
   }
 
-  /** How long no block may come. Who has no peers at all will not find them on another way. */
-  #limitMs(): number {
+  /** Without any peers another route would do no better, so the full timeout applies. */
+  #stallTimeoutMs(): number {
     const { stallMs } = this.#options
-    if (this.#isLastWay || this.#sources.answering.length === 0) return stallMs
-    if (this.#relief?.isBusy === true) return stallMs
+    if (this.#isLastRoute || this.#peerSelector.answering.length === 0) return stallMs
+    if (this.#mirrorFallback?.isBusy === true) return stallMs
     return Math.min(
       stallMs,
-      this.#sources.isHopeless(this.#asking.missing) ? hopelessMs : patienceMs
+      this.#peerSelector.isHopeless(this.#scheduler.missing) ? unavailableStallMs : routeStallMs
     )
   }
 
-  #lateError(limitMs: number): OtaError {
+  #timeoutError(limitMs: number): OtaError {
     const seconds = limitMs / SECOND
-    if (this.#sources.hadPeer) {
-      const text = `no peer gave a block that is missing within ${seconds} s`
-      return new OtaError('TIMEOUT', text)
+    if (this.#peerSelector.hadPeer) {
+      const message = `no peer sent a missing block within ${seconds} s`
+      return new OtaError('TIMEOUT', message)
     }
-    const text = `no connected peer had the core within ${seconds} s`
-    return new OtaError('NO_PEERS', text, { hint: 'stay connected: it is asked for again' })
+    const message = `no connected peer had the core within ${seconds} s`
+    return new OtaError('NO_PEERS', message, { hint: 'stay connected: the download will be retried' })
   }
 }
 

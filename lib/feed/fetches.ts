@@ -11,7 +11,7 @@ import type { Gauge, Progress } from './progress.ts'
 export interface FetchCoreOptions {
   readonly signal?: AbortSignal
   readonly onProgress?: (progress: Progress) => void
-  /** A peer was dropped: `SLOW_PEER` (S85), or `HASH_MISMATCH` for bytes it made up (S31). */
+  /** A peer was dropped: `SLOW_PEER` (S85), or `HASH_MISMATCH` for invalid blocks (S31). */
   readonly onAlarm?: (alarm: PeerAlarm) => void
 }
 
@@ -26,50 +26,50 @@ export interface FetchesPorts {
   readonly stallMs: number
 }
 
-/** The fetches of one store while they are under way. */
+/** Tracks the running core downloads of a store. */
 export class Fetches {
-  readonly #ports: FetchesPorts
-  readonly #resting = new Resting()
+  readonly #deps: FetchesPorts
+  readonly #cooldowns = new Resting()
   readonly #running = new Set<Fetch>()
-  #stopped: OtaError | null = null
+  #stopError: OtaError | null = null
 
-  constructor(ports: FetchesPorts) {
-    this.#ports = ports
+  constructor(deps: FetchesPorts) {
+    this.#deps = deps
   }
 
-  /** To be closed by `close`. */
-  async open(ref: CoreRef, gauge: Gauge, options: FetchCoreOptions): Promise<Fetch> {
-    const { cores, stallMs, mirrors, ...ports } = this.#ports
+  /** Starts a download. Pass it to `close` when done. */
+  async open(ref: CoreRef, progress: Gauge, options: FetchCoreOptions): Promise<Fetch> {
+    const { cores, stallMs, mirrors, ...deps } = this.#deps
     const { onAlarm, signal } = options
-    if (this.#stopped !== null) throw this.#stopped
-    const given = { ...ports, resting: this.#resting, onAlarm }
-    const fetch = new Fetch(given, await cores.openActive(ref.key), {
+    if (this.#stopError !== null) throw this.#stopError
+    const downloadDeps = { ...deps, resting: this.#cooldowns, onAlarm }
+    const download = new Fetch(downloadDeps, await cores.openActive(ref.key), {
       stallMs,
       signal,
-      onBytes: (bytes) => gauge.add(bytes),
-      relief: mirrors && reliefFrom(mirrors, ref)
+      onBytes: (bytes) => progress.add(bytes),
+      relief: mirrors && mirrorFallbackFactory(mirrors, ref)
     })
-    this.#running.add(fetch)
-    return fetch
+    this.#running.add(download)
+    return download
   }
 
-  async close(fetch: Fetch): Promise<void> {
-    this.#running.delete(fetch)
-    await fetch.close()
+  async close(download: Fetch): Promise<void> {
+    this.#running.delete(download)
+    await download.close()
   }
 
-  /** Ends what is under way with `error`; others may begin. */
+  /** Fails the running downloads with `error`. New ones may still start. */
   end(error: unknown): void {
-    for (const fetch of this.#running) fetch.stop(error)
+    for (const download of this.#running) download.stop(error)
   }
 
-  /** Ends what is under way, and whatever would begin later. */
+  /** Fails all running and future downloads. */
   stop(error: OtaError): void {
-    this.#stopped = error
+    this.#stopError = error
     this.end(error)
   }
 }
 
-function reliefFrom(mirrors: Mirrors, ref: CoreRef): MakeRelief {
-  return (core, ports) => new Relief(mirrors, ref, core, ports)
+function mirrorFallbackFactory(mirrors: Mirrors, ref: CoreRef): MakeRelief {
+  return (core, deps) => new Relief(mirrors, ref, core, deps)
 }

@@ -13,34 +13,33 @@ import { Pulses } from './pulses.ts'
 import { FeedReader, type FeedAlarm, type ReaderEvents } from './reader.ts'
 
 /**
- * Called for each block of a feed in order: a statement, or evidence that a feed may carry as well
- * (an attestation, first byte 0x01). True if it was of use, so that junk can be told: a first byte
- * proves nothing, a stolen feed key writes any (S27).
+ * Called in order for each block of a feed: a statement, or an attestation (first byte 0x01).
+ * Returns whether the block was useful. Junk detection relies on this, because a stolen feed key
+ * can write blocks that look well-formed (S27).
  */
 export type BlockListener = (feed: Bytes, index: number, bytes: Bytes) => Promise<boolean> | boolean
 
 export interface FeedView {
   readonly key: Bytes
-  /** Forked and junk ones are shut for good, over restarts too. */
+  /** Forked and junk feeds stay closed permanently, across restarts. */
   readonly state: 'reading' | 'forked' | 'junk'
-  /** Nothing of it could be had for seven days of peers being there; it is listened to still. */
+  /** No peer has served the feed in seven days of connected time. It is still followed. */
   readonly isDead: boolean
   readonly length: number
-  /** Connections that carry it. */
+  /** Number of connections that replicate it. */
   readonly peers: number
 }
 
 export interface MailboxOptions {
   readonly disk: Disk
-  /** For proofs, marks and notes. */
+  /** Holds the denylist, high-water marks and liveness records. */
   readonly folder: string
-  /** Of `FeedReader`. */
+  /** Block timeout for `FeedReader`. */
   readonly withinMs: number
-  /** Whether anybody is connected. */
   readonly hasPeers: () => boolean
 }
 
-/** The feeds a trust names, as mailboxes whose union counts, and the one this signer writes. */
+/** Reads the feeds listed in the trust as one combined source, and opens a signer's own feed. */
 export class Mailboxes {
   readonly #clock: Clock
   readonly #disk: Disk
@@ -50,16 +49,16 @@ export class Mailboxes {
   readonly #withinMs: number
   readonly #hasPeers: () => boolean
   readonly #readers = new Map<string, FeedReader>()
-  readonly #own = new Map<string, OwnFeed>()
+  readonly #ownFeeds = new Map<string, OwnFeed>()
   readonly #blockListeners = new Set<BlockListener>()
   readonly #alarmListeners = new Set<(alarm: FeedAlarm) => void>()
-  /** Feeds of the trust that stay shut. */
-  #shut: readonly Bytes[] = []
-  /** Feeds whose state was told since the start: a trust that names them again says nothing new. */
-  readonly #named = new Set<string>()
-  readonly #lookedMs = new Map<string, number>()
-  #denied: Denied | null = null
-  #pulses: Pulses | null = null
+  /** Feeds in the trust that are on the denylist. */
+  #deniedKeys: readonly Bytes[] = []
+  /** Feeds that have raised an alarm since startup, so a new trust does not repeat it. */
+  readonly #alarmed = new Set<string>()
+  readonly #lastPollMs = new Map<string, number>()
+  #denylist: Denied | null = null
+  #liveness: Pulses | null = null
 
   constructor(clock: Clock, log: Log, cores: Cores, own: MailboxOptions) {
     this.#clock = clock
@@ -72,16 +71,16 @@ export class Mailboxes {
   }
 
   async open(): Promise<void> {
-    this.#denied = await Denied.open(this.#disk, this.#folder)
-    this.#pulses = await Pulses.open(this.#disk, this.#folder)
+    this.#denylist = await Denied.open(this.#disk, this.#folder)
+    this.#liveness = await Pulses.open(this.#disk, this.#folder)
   }
 
   async close(): Promise<void> {
     for (const reader of this.#readers.values()) await reader.close()
     this.#readers.clear()
-    for (const own of this.#own.values()) await own.close()
-    this.#own.clear()
-    await this.#pulses?.close()
+    for (const own of this.#ownFeeds.values()) await own.close()
+    this.#ownFeeds.clear()
+    await this.#liveness?.close()
   }
 
   onBlock(listener: BlockListener): () => void {
@@ -94,7 +93,7 @@ export class Mailboxes {
     return () => this.#alarmListeners.delete(listener)
   }
 
-  /** Reads exactly these feeds from now on; denied ones stay shut and are named again. */
+  /** Replaces the set of feeds being read. Denylisted feeds stay closed and raise an alarm. */
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
     if (keys.length > feedsMax) {
       const facts = { have: keys.length, max: feedsMax }
@@ -104,12 +103,12 @@ export class Mailboxes {
     for (const [name, reader] of this.#readers) {
       if (wanted.has(name)) continue
       this.#readers.delete(name)
-      this.#lookedMs.delete(name)
+      this.#lastPollMs.delete(name)
       await reader.close()
     }
-    this.#shut = keys.filter((key) => this.#isShut(key))
+    this.#deniedKeys = keys.filter((key) => this.#isDenied(key))
     for (const key of keys) {
-      if (this.#isShut(key)) this.#nameShut(key)
+      if (this.#isDenied(key)) this.#reportDenied(key)
       else await this.#openReader(key)
     }
   }
@@ -122,68 +121,68 @@ export class Mailboxes {
       length: reader.length,
       peers: reader.peers
     }))
-    const shut = this.#shut.map((key) => ({
+    const denied = this.#deniedKeys.map((key) => ({
       key,
-      state: this.#denied?.reason(key) === 'fork' ? ('forked' as const) : ('junk' as const),
+      state: this.#denylist?.reason(key) === 'fork' ? ('forked' as const) : ('junk' as const),
       isDead: false,
       length: 0,
       peers: 0
     }))
-    return [...read, ...shut]
+    return [...read, ...denied]
   }
 
-  /** Looks now, not at the next half minute, whether a feed was cut back by its owner. */
+  /** Checks for truncated feeds now instead of at the next poll. */
   lookForForks(): void {
     for (const reader of this.#readers.values()) reader.lookForFork()
   }
 
-  /** What was kept when the feed ended; null while it is good. */
+  /** The proof stored when the feed was denylisted, or null. */
   async proofAgainst(feed: Bytes): Promise<string | null> {
-    return (await this.#denied?.proof(feed)) ?? null
+    return (await this.#denylist?.proof(feed)) ?? null
   }
 
   async ownFeed(pair: KeyPair): Promise<OwnFeed> {
     const name = toHex(pair.key)
-    const open = this.#own.get(name)
-    if (open !== undefined) return open
+    const existing = this.#ownFeeds.get(name)
+    if (existing !== undefined) return existing
     await this.#disk.makeFolder(this.#folder)
     const options = { pair, folder: this.#folder }
     const own = new OwnFeed(this.#clock, this.#disk, this.#cores.store, options)
-    this.#own.set(name, own)
+    this.#ownFeeds.set(name, own)
     await own.open()
     return own
   }
 
   #stateOf(reader: FeedReader): FeedView['state'] {
-    const reason = this.#denied?.reason(reader.key) ?? null
+    const reason = this.#denylist?.reason(reader.key) ?? null
     if (reason !== null) return reason === 'fork' ? 'forked' : 'junk'
     return reader.state === 'closed' ? 'reading' : reader.state
   }
 
-  /** Shut before it was opened; one that ended under way keeps its reader. */
-  #isShut(key: Bytes): boolean {
-    return !this.#readers.has(toHex(key)) && (this.#denied?.reason(key) ?? null) !== null
+  /** Denylisted before it was opened. A feed denylisted while open keeps its reader. */
+  #isDenied(key: Bytes): boolean {
+    return !this.#readers.has(toHex(key)) && (this.#denylist?.reason(key) ?? null) !== null
   }
 
   #isDead(key: Bytes): boolean {
-    return this.#pulses?.of(key).isDead === true && !this.#isOwn(key)
+    return this.#liveness?.of(key).isDead === true && !this.#isOwn(key)
   }
 
-  /** The drop outlives a restart, so the alarm does (S26). */
-  #nameShut(key: Bytes): void {
+  /** The denylist survives a restart, so the alarm is raised again (S26). */
+  #reportDenied(key: Bytes): void {
     const name = toHex(key)
-    if (this.#named.has(name)) return
-    this.#named.add(name)
-    const reason = this.#denied?.reason(key) ?? 'junk'
+    if (this.#alarmed.has(name)) return
+    this.#alarmed.add(name)
+    const reason = this.#denylist?.reason(key) ?? 'junk'
     this.#log('feed-shut', { feed: name, reason })
     const code = reason === 'fork' ? 'FEED_FORK' : 'FEED_JUNK'
-    this.#tell({ code, feed: key, text: 'was dropped before and stays shut' })
+    this.#raiseAlarm({ code, feed: key, text: 'was dropped earlier and stays closed' })
   }
 
   async #openReader(key: Bytes): Promise<void> {
     const name = toHex(key)
     if (this.#readers.has(name)) return
-    const reader = new FeedReader(this.#clock, this.#cores.store, this.#events(), {
+    const reader = new FeedReader(this.#clock, this.#cores.store, this.#readerEvents(), {
       key,
       withinMs: this.#withinMs
     })
@@ -191,33 +190,33 @@ export class Mailboxes {
     await atDoor('open feed', async () => await reader.open())
   }
 
-  /** An alarm names its feed: a person has to do something about just that one. */
-  #tell({ code, feed, text }: FeedAlarm): void {
-    const named = { code, feed, text: `feed ${toName(feed)}: ${text}` }
-    this.#log(code, { feed: toHex(feed), text: named.text })
-    for (const listener of this.#alarmListeners) listener(named)
+  /** Includes the feed's name, so the operator knows which one needs attention. */
+  #raiseAlarm({ code, feed, text }: FeedAlarm): void {
+    const alarm = { code, feed, text: `feed ${toName(feed)}: ${text}` }
+    this.#log(code, { feed: toHex(feed), text: alarm.text })
+    for (const listener of this.#alarmListeners) listener(alarm)
   }
 
-  async #looked(feed: Bytes, isHeard: boolean): Promise<void> {
+  async #updateLiveness(feed: Bytes, isHeard: boolean): Promise<void> {
     const name = toHex(feed)
     const nowMs = this.#clock.steadyMs()
-    const elapsedMs = nowMs - (this.#lookedMs.get(name) ?? nowMs)
-    this.#lookedMs.set(name, nowMs)
-    if (this.#pulses === null || this.#isOwn(feed)) return
-    const look = { elapsedMs, hasPeers: this.#hasPeers(), isHeard }
-    const { before, after } = await this.#pulses.look(feed, look)
+    const elapsedMs = nowMs - (this.#lastPollMs.get(name) ?? nowMs)
+    this.#lastPollMs.set(name, nowMs)
+    if (this.#liveness === null || this.#isOwn(feed)) return
+    const observation = { elapsedMs, hasPeers: this.#hasPeers(), isHeard }
+    const { before, after } = await this.#liveness.look(feed, observation)
     if (before.isDead && !after.isDead) {
       this.#log('feed-back', { feed: name })
-      this.#named.delete(name)
+      this.#alarmed.delete(name)
     }
-    if (after.isDead && !this.#named.has(name)) {
-      this.#named.add(name)
-      const text = 'for seven days no peer has given a block of it; let a new trust name another'
-      this.#tell({ code: 'FEED_DEAD', feed, text })
+    if (after.isDead && !this.#alarmed.has(name)) {
+      this.#alarmed.add(name)
+      const text = 'no peer has served it for seven days; publish a trust that lists another feed'
+      this.#raiseAlarm({ code: 'FEED_DEAD', feed, text })
     }
   }
 
-  #events(): ReaderEvents {
+  #readerEvents(): ReaderEvents {
     return {
       block: async (feed, index, bytes) => {
         let useful = this.#blockListeners.size === 0
@@ -228,17 +227,17 @@ export class Mailboxes {
       },
       ended: async (alarm, proof) => {
         const reason = alarm.code === 'FEED_FORK' ? 'fork' : 'junk'
-        await this.#denied?.add(alarm.feed, reason, proof)
-        this.#named.add(toHex(alarm.feed))
-        this.#tell(alarm)
-        // What is not stored is not served: a forked branch must not spread from here.
+        await this.#denylist?.add(alarm.feed, reason, proof)
+        this.#alarmed.add(toHex(alarm.feed))
+        this.#raiseAlarm(alarm)
+        // Delete the local copy so that this node does not serve a forked branch.
         if (!this.#isOwn(alarm.feed)) this.#cores.erase(alarm.feed).catch(inBackground)
       },
-      looked: async (feed, isHeard) => await this.#looked(feed, isHeard)
+      looked: async (feed, isHeard) => await this.#updateLiveness(feed, isHeard)
     }
   }
 
   #isOwn(feed: Bytes): boolean {
-    return [...this.#own.values()].some((own) => toHex(own.key) === toHex(feed))
+    return [...this.#ownFeeds.values()].some((own) => toHex(own.key) === toHex(feed))
   }
 }

@@ -16,36 +16,33 @@ import { Uploads } from './uploads.ts'
 
 export interface StoreOptions {
   readonly disk: Disk
-  /** `cores` below it is hypercore's; `feeds` holds marks, proofs and the build journal. */
+  /** Contains `cores` (hypercore storage) and `feeds` (marks, proofs and the build journal). */
   readonly folder: string
   /**
-   * A node's store holds nothing that peers and version folders do not: one that does not open is
-   * deleted and made anew, and one that met a full disk is opened anew when there is space again.
-   * Never for a store in which a signer's own feed lies.
+   * Treats the store as a cache: it is recreated if it cannot be opened, and reopened after a full
+   * disk once space is free. Safe for nodes, whose data also exists on peers or in version folders.
+   * Never set it for a store that holds a signer's own feed.
    */
   readonly cache?: boolean
-  /**
-   * Memory of the storage's write buffer; 4 MiB unless told. With one a fetch costs a fifth more
-   * processor time, with sixteen hardly less.
-   */
+  /** Defaults to 4 MiB. With 1 MiB a download costs 20% more CPU, and 16 MiB gains little. */
   readonly writeBufferBytes?: number
-  /** No block within this time ends a fetch; a minute unless told. Blocks of feeds get half. */
+  /** Download stall timeout, one minute by default. Feed blocks wait at most 30 seconds. */
   readonly stallMs?: number
-  /** What is carried for others; `full` unless told. */
+  /** Seeding policy. Defaults to `full`. */
   readonly seed?: Seed
-  /** This node's lot where not everybody carries a tree: its public key. */
+  /** This node's public key. Selects the trees it seeds when only some nodes seed each. */
   readonly ticket?: Bytes
-  /** Bytes per second of static cores sent to all peers together; no limit unless told. */
+  /** Total upload limit for static cores. Unlimited by default. */
   readonly uploadBytesPerSecond?: number
-  /** Above so many stored bytes no tree is made whole for others; no limit unless told. */
+  /** Storage quota above which no more tree cores are rebuilt for seeding. Unlimited by default. */
   readonly seedBytesMax?: number
-  /** Plain files that are asked for blocks where no peer gives any; closed by whoever made them. */
+  /** Fallback source of blocks. The caller closes it. */
   readonly mirrors?: Mirrors
-  /** Where heavy work on trees is done; in the loop of this process unless told. */
+  /** Runs CPU-heavy tree operations. Defaults to the current thread. */
   readonly work?: TreeWork
-  /** Largest decoder window this machine grants, in bits; 24 unless told. */
+  /** Largest decoder window allowed, in bits. Defaults to 24. */
   readonly lgwinMax?: 24 | 27
-  /** An app's own corestore, used beside the app and left open. */
+  /** A corestore shared with the embedding app. It is left open. */
   readonly corestore?: object
 }
 
@@ -53,31 +50,31 @@ export interface StorePorts {
   readonly clock: Clock
   readonly dice: Dice
   readonly log: Log
-  /** One for each peer: that of the swarm. */
+  /** The swarm stream of each peer. */
   readonly streams: () => readonly object[]
-  /** The data connection beside a stream of the swarm, or null; asking for it has one made. */
+  /** The data connection for a swarm stream, or null. Calling this starts one if needed. */
   readonly dataOf: (stream: object) => object | null
-  /** Whether the peer at the end of a stream is served after all others. */
+  /** Whether the peer on this stream has low upload priority. */
   readonly isLast: (stream: object) => boolean
 }
 
-/** One corestore while it is open, and what lives on it. */
+/** An open corestore and the components built on it. Replaced when the store is reopened. */
 export class Opened {
   readonly corestore: Corestore
   readonly mailboxes: Mailboxes
   readonly trees: TreeCores
   readonly #cores: Cores
-  readonly #below: readonly Closable[]
+  readonly #resources: readonly Closable[]
 
-  private constructor(ports: StorePorts, options: StoreOptions, found: Found) {
-    const { clock, dice, log, streams, dataOf } = ports
+  private constructor(deps: StorePorts, options: StoreOptions, handle: CorestoreHandle) {
+    const { clock, dice: random, log, streams, dataOf } = deps
     const { disk, folder, seed = 'full', ticket = null, seedBytesMax = Infinity, mirrors } = options
-    this.corestore = found.corestore
-    const cores = new Cores(found.corestore, { servesAll: seed !== 'off' })
+    this.corestore = handle.corestore
+    const cores = new Cores(handle.corestore, { servesAll: seed !== 'off' })
     this.#cores = cores
     const bytesPerSecond = options.uploadBytesPerSecond ?? Infinity
-    const { isLast } = ports
-    this.#below = [new Uploads(clock, found.corestore, { bytesPerSecond, isLast }), found]
+    const { isLast } = deps
+    this.#resources = [new Uploads(clock, handle.corestore, { bytesPerSecond, isLast }), handle]
     const stallMs = options.stallMs ?? 60 * SECOND
     this.mailboxes = new Mailboxes(clock, log, cores, {
       disk,
@@ -86,7 +83,7 @@ export class Opened {
       hasPeers: () => streams().length > 0
     })
     const { work = workHere(disk), lgwinMax = 24 } = options
-    this.trees = new TreeCores({ clock, dice, log, disk, mirrors, work, lgwinMax }, cores, {
+    this.trees = new TreeCores({ clock, dice: random, log, disk, mirrors, work, lgwinMax }, cores, {
       folder,
       seeding: { seed, ticket, bytesMax: seedBytesMax },
       journal: `${folder}/feeds/building`,
@@ -96,48 +93,48 @@ export class Opened {
     })
   }
 
-  /** Errors of `Store`. Nothing stays open after one. */
-  static async open(ports: StorePorts, options: StoreOptions): Promise<Opened> {
-    const opened = new Opened(ports, options, await findCorestore(ports.log, options))
+  /** Throws the errors of `ReleaseStore.start`, leaving nothing open. */
+  static async open(deps: StorePorts, options: StoreOptions): Promise<Opened> {
+    const session = new Opened(deps, options, await openCorestore(deps.log, options))
     try {
-      await opened.mailboxes.open()
-      await opened.trees.open()
+      await session.mailboxes.open()
+      await session.trees.open()
     } catch (error) {
-      await opened.close().catch(inBackground)
+      await session.close().catch(inBackground)
       throw error
     }
-    return opened
+    return session
   }
 
-  /** Serves over a connection, and fetches; over one for data only what is asked for there. */
+  /** Replicates over a connection. On a data connection, cores are opened only on demand. */
   replicate(stream: object, isData: boolean): void {
     if (isData) this.#cores.replicate(stream)
     else this.corestore.replicate(stream)
   }
 
-  /** Closes everything, whatever fails; throws the first failure. */
+  /** Closes every component, then throws the first failure, if any. */
   async close(): Promise<void> {
-    let failed: unknown = null
-    for (const one of [this.trees, this.mailboxes, ...this.#below]) {
+    let firstError: unknown = null
+    for (const resource of [this.trees, this.mailboxes, ...this.#resources]) {
       try {
-        await one.close()
+        await resource.close()
       } catch (error) {
-        failed ??= error
+        firstError ??= error
       }
     }
-    if (failed !== null) throw failed
+    if (firstError !== null) throw firstError
   }
 }
 
-interface Found extends Closable {
+interface CorestoreHandle extends Closable {
   readonly corestore: Corestore
 }
 
-async function findCorestore(log: Log, options: StoreOptions): Promise<Found> {
-  const { corestore: given, cache, disk, folder } = options
-  if (given !== undefined) {
-    // The app hands in its own corestore; the public types do not mention the package.
-    const corestore = (given as Corestore).session()
+async function openCorestore(log: Log, options: StoreOptions): Promise<CorestoreHandle> {
+  const { corestore: shared, cache, disk, folder } = options
+  if (shared !== undefined) {
+    // Typed as `object` so that the public types do not depend on corestore.
+    const corestore = (shared as Corestore).session()
     return { corestore, close: async () => await corestore.close() }
   }
   try {
@@ -152,13 +149,13 @@ async function findCorestore(log: Log, options: StoreOptions): Promise<Found> {
   }
 }
 
-async function tryOpen({ folder, writeBufferBytes = 4 * MIB }: StoreOptions): Promise<Found> {
+async function tryOpen({ folder, writeBufferBytes = 4 * MIB }: StoreOptions): Promise<CorestoreHandle> {
   const settings = { writeBufferSize: writeBufferBytes }
   const corestore = new Corestore(Hypercore.defaultStorage(`${folder}/cores`, settings))
   try {
     await corestore.ready()
   } catch (error) {
-    // A store that failed to open has nothing to close but its lock; the first error counts.
+    // Release the lock, but report the original error.
     await closeStore(corestore).catch(inBackground)
     throw error
   }

@@ -10,24 +10,24 @@ import type { KeyPair } from '../trust/keys.ts'
 import { atDoor } from './failure.ts'
 import * as json from '../records/json-format.ts'
 
-/** How often peers are looked over while their lengths are asked for. */
-const lookEveryMs = 200
+/** Poll interval while waiting for peers to report their lengths. */
+const pollIntervalMs = 200
 
-/** The longest this feed ever was, as its writer knows it. */
-interface Mark {
+/** The greatest length this feed is known to have had. */
+interface HighWaterMark {
   readonly length: number
   readonly treeHash: Bytes
 }
 
-const markFormat = json.object<Mark>({
+const markFormat = json.object<HighWaterMark>({
   length: ['length', json.count],
   treeHash: ['treeHash', json.converted(json.matching(/^[0-9a-f]{64}$/), fromHex, toHex)]
 })
 
 /**
- * The feed a signer writes. Its length is kept beside the store, synced, because a store can lose
- * its tail without a word, or be restored from yesterday: an append to a shorter copy would fork
- * the feed for everybody, for good.
+ * The feed that a signer writes. Its length is also synced to a file outside the store, because a
+ * store can silently lose its tail or be restored from a backup. Appending to a shorter copy would
+ * fork the feed permanently.
  */
 export class OwnFeed {
   readonly key: Bytes
@@ -35,7 +35,7 @@ export class OwnFeed {
   readonly #disk: Disk
   readonly #markFile: string
   readonly #core: Hypercore
-  #mark: Mark | null = null
+  #mark: HighWaterMark | null = null
   readonly #queue = new SerialQueue()
 
   constructor(clock: Clock, disk: Disk, store: Corestore, own: { pair: KeyPair; folder: string }) {
@@ -64,9 +64,9 @@ export class OwnFeed {
   }
 
   /**
-   * Asks up to `peers` peers for their copy, at most `withinMs`, and takes what they have more.
-   * Returns how many answered. To be called before the first append after an unclean stop, or where
-   * the key may be in use elsewhere.
+   * Waits up to `withinMs` for `peers` peers and catches up with the longest copy. Returns how many
+   * answered. Call before the first append after an unclean stop, or if the key may be in use
+   * elsewhere.
    */
   async settle(options: { readonly peers: number; readonly withinMs: number }): Promise<number> {
     const endMs = this.#clock.steadyMs() + options.withinMs
@@ -77,19 +77,19 @@ export class OwnFeed {
       if (behind) {
         await Promise.race([
           this.#core.update({ wait: true, force: true }),
-          sleep(this.#clock, lookEveryMs)
+          sleep(this.#clock, pollIntervalMs)
         ])
       }
       if (answered >= options.peers && this.#core.length >= longest) return answered
       if (this.#clock.steadyMs() >= endMs) return answered
-      await sleep(this.#clock, lookEveryMs)
+      await sleep(this.#clock, pollIntervalMs)
     }
   }
 
   /**
-   * Appends one block and returns its index; the high-water mark is on disk before that. Throws
-   * `OVER_LIMIT` for more than 64 KiB, `EQUIVOCATION` where this copy is shorter than the feed once
-   * was, other than it was, or shorter than a connected peer's.
+   * Appends a block, persists the high-water mark and returns the block's index. Throws
+   * `OVER_LIMIT` above 64 KiB. Throws `EQUIVOCATION` if the local copy is behind or differs from
+   * the mark, or is shorter than a connected peer's.
    */
   async append(block: Bytes): Promise<number> {
     return await this.#queue.run(() => this.#appendNow(block))
@@ -113,10 +113,10 @@ export class OwnFeed {
     const have = this.#core.length
     const mark = this.#mark
     const need = Math.max(mark?.length ?? 0, this.#longestRemote())
-    if (have < need) throw wouldFork(`has ${have} blocks here and ${need} elsewhere or before`)
+    if (have < need) throw forkError(`has ${have} blocks here but is known to have ${need}`)
     if (mark === null || mark.length === 0) return
     if (!equal(await this.#core.treeHash(mark.length), mark.treeHash)) {
-      throw wouldFork(`has other blocks than the ${mark.length} it once had`)
+      throw forkError(`differs from the ${mark.length} blocks written earlier`)
     }
   }
 
@@ -125,13 +125,13 @@ export class OwnFeed {
   }
 }
 
-function wouldFork(why: string): OtaError {
-  const hint = 'connect to peers that hold the feed, or let a new trust name another feed key'
-  return new OtaError('EQUIVOCATION', `the own feed ${why}: an append would fork it`, { hint })
+function forkError(reason: string): OtaError {
+  const hint = 'connect to peers that have the feed, or publish a trust with another feed key'
+  return new OtaError('EQUIVOCATION', `your feed ${reason}: an append would fork it`, { hint })
 }
 
-function decodeMark(bytes: Bytes | null): Mark | null {
+function decodeMark(bytes: Bytes | null): HighWaterMark | null {
   if (bytes === null) return null
   const hint = 'ask peers for the length of the feed before anything is appended to it'
-  return json.parse(markFormat, toText(bytes), 'the high-water mark of the own feed', hint)
+  return json.parse(markFormat, toText(bytes), 'the high-water mark of your feed', hint)
 }

@@ -6,7 +6,7 @@ import { inBackground } from '../base/life.ts'
 import type { CoreRef } from '../records/authority/release.ts'
 import type { Cores } from './cores.ts'
 
-/** A whole copy shows itself on every connection for so long. */
+/** How long a newly completed core is advertised on every connection. */
 const announceMs = 20 * SECOND
 
 export interface PresencePorts {
@@ -16,16 +16,16 @@ export interface PresencePorts {
 }
 
 /**
- * Cores that have a channel on every connection although nothing of them is fetched: whole copies
- * that show themselves, and those whose holders are counted. Serving needs none.
+ * Keeps channels open on all connections for cores that are not being downloaded, either to
+ * advertise a complete copy or to count the peers that have one. Serving does not depend on this.
  */
 export class Presence {
-  readonly #ports: PresencePorts
+  readonly #deps: PresencePorts
   readonly #watched = new Map<string, Hypercore>()
   readonly #announced = new Map<string, { core: Hypercore; cancel: () => void }>()
 
-  constructor(ports: PresencePorts) {
-    this.#ports = ports
+  constructor(deps: PresencePorts) {
+    this.#deps = deps
   }
 
   async close(): Promise<void> {
@@ -38,51 +38,47 @@ export class Presence {
     this.#watched.clear()
   }
 
-  /** Whether a session of the core is open here. */
+  /** Whether the core is being watched or announced. */
   has(key: Bytes): boolean {
     return this.isWatched(key) || this.#announced.has(toHex(key))
   }
 
-  /** Whether its holders are counted. */
   isWatched(key: Bytes): boolean {
     return this.#watched.has(toHex(key))
   }
 
-  /** Begins to see who else holds the core. */
+  /** Starts tracking which peers have the core. */
   watch(key: Bytes): Hypercore {
-    const core = this.#onAllStreams(key)
+    const core = this.#openOnAllStreams(key)
     this.#watched.set(toHex(key), core)
     return core
   }
 
-  /** Peers, each once, that hold the core whole; the first call starts to look. */
+  /** Number of distinct peers with a complete copy. The first call starts watching. */
   holders({ key, blocks }: Pick<CoreRef, 'key' | 'blocks'>): number {
     const core = this.#watched.get(toHex(key)) ?? this.watch(key)
-    const whole = new Set<string>()
+    const seeders = new Set<string>()
     for (const peer of core.peers) {
-      const has = Math.min(peer.remoteLength, peer.remoteContiguousLength)
-      if (has >= blocks) whole.add(toHex(peer.remotePublicKey))
+      const length = Math.min(peer.remoteLength, peer.remoteContiguousLength)
+      if (length >= blocks) seeders.add(toHex(peer.remotePublicKey))
     }
-    return whole.size
+    return seeders.size
   }
 
-  /**
-   * Shows a whole copy on every connection for a while: who fetches finds one more source, and who
-   * counts copies counts it.
-   */
+  /** Advertises a complete copy for a while, so that peers can download from it and count it. */
   async announce(key: Bytes): Promise<void> {
     const name = toHex(key)
     if (this.#announced.has(name)) return
-    const core = this.#onAllStreams(key)
+    const core = this.#openOnAllStreams(key)
     await core.ready()
-    const cancel = this.#ports.clock.after(announceMs, () => {
+    const cancel = this.#deps.clock.after(announceMs, () => {
       this.#announced.delete(name)
       core.close().catch(inBackground)
     })
     this.#announced.set(name, { core, cancel })
   }
 
-  /** Closes all sessions of a core that are open here. */
+  /** Stops watching and announcing a core. */
   async leave(key: Bytes): Promise<void> {
     const name = toHex(key)
     const announced = this.#announced.get(name)
@@ -94,11 +90,11 @@ export class Presence {
   }
 
   /**
-   * A session with a channel on every connection; later ones attach by themselves. Present ones do
-   * not where a quiet session opened the core first.
+   * Opens a session on all connections. Future ones attach automatically, but existing ones do not
+   * if a passive session opened the core first.
    */
-  #onAllStreams(key: Bytes): Hypercore {
-    const { cores, streams } = this.#ports
+  #openOnAllStreams(key: Bytes): Hypercore {
+    const { cores, streams } = this.#deps
     const core = cores.store.get({ key, allowFork: false })
     const attach = (): void => {
       for (const stream of streams()) core.replicate(stream)

@@ -5,73 +5,72 @@ import { noop } from '../base/noop.ts'
 import type { Fetch, Need } from './fetch.ts'
 import { Pace } from './peers/pace.ts'
 
-/** Without a block it is told so often how things stand. */
-const tellEveryMs = SECOND
+/** Reporting interval while no blocks arrive. */
+const reportIntervalMs = SECOND
 
-/** How far a fetch is. */
 export interface Progress {
-  /** The way that is taken; `index` while ways are looked up, `core` for a whole one as it is. */
+  /** The current route. `index` while routes are looked up; `core` when copying a whole core. */
   readonly route: Route['tag'] | 'index' | 'core'
-  /** Blocks of the ones needed on this way that are here. */
+  /** Blocks stored, out of the `blocksNeeded` for this route. */
   readonly blocks: number
   readonly blocksNeeded: number
-  /** Stored bytes that came over the wire in this fetch, on all ways. */
+  /** Block bytes received so far, across all routes. */
   readonly bytes: number
-  /** That, and what still has to come on this way; an estimate until the last block. */
+  /** `bytes` plus an estimate of what remains on this route. */
   readonly bytesNeeded: number
-  /** Bytes per second over the last five. */
+  /** Bytes per second over the last five seconds. */
   readonly rate: number
-  /** Peers that are asked now. */
+  /** Number of peers in use. */
   readonly peers: number
-  /** At this rate; null while nothing comes. */
+  /** Estimated time remaining. Null while the rate is zero. */
   readonly msLeft: number | null
 }
 
-const nothing: Need = { blocks: 0, blocksNeeded: 0, bytesLeft: 0, peers: 0 }
+const emptyStatus: Need = { blocks: 0, blocksNeeded: 0, bytesLeft: 0, peers: 0 }
 
-/** Bytes and time of one fetch, over all cores it reads. */
+/** Reports the progress of one download across all the cores it reads. */
 export class Gauge {
   readonly #clock: Clock
-  readonly #tell: (progress: Progress) => void
-  readonly #pace: Pace
+  readonly #onProgress: (progress: Progress) => void
+  readonly #rateMeter: Pace
   #route: Progress['route'] = 'index'
-  #from: Fetch | null = null
+  #download: Fetch | null = null
   #bytes = 0
-  #toldMs: number
+  #reportedMs: number
 
-  constructor(clock: Clock, tell: ((progress: Progress) => void) | undefined) {
+  constructor(clock: Clock, onProgress: ((progress: Progress) => void) | undefined) {
     this.#clock = clock
-    this.#tell = tell ?? noop
-    this.#toldMs = clock.steadyMs()
-    this.#pace = new Pace(this.#toldMs)
+    this.#onProgress = onProgress ?? noop
+    this.#reportedMs = clock.steadyMs()
+    this.#rateMeter = new Pace(this.#reportedMs)
   }
 
   get bytes(): number {
     return this.#bytes
   }
 
-  /** From now on this way is taken, on this core. */
-  onto(route: Progress['route'], from: Fetch): void {
+  /** Switches to another route and core. */
+  onto(route: Progress['route'], download: Fetch): void {
     this.#route = route
-    this.#from = from
+    this.#download = download
   }
 
-  /** Bytes came; with 0, time passed. */
+  /** Records received bytes. Call with 0 to drive periodic reports. */
   add(bytes: number): void {
     const nowMs = this.#clock.steadyMs()
     this.#bytes += bytes
-    if (bytes > 0) this.#pace.add(bytes, nowMs)
-    if (bytes > 0 || nowMs - this.#toldMs >= tellEveryMs) this.tell()
+    if (bytes > 0) this.#rateMeter.add(bytes, nowMs)
+    if (bytes > 0 || nowMs - this.#reportedMs >= reportIntervalMs) this.tell()
   }
 
   tell(): void {
-    this.#toldMs = this.#clock.steadyMs()
-    this.#tell(this.#now(this.#toldMs))
+    this.#reportedMs = this.#clock.steadyMs()
+    this.#onProgress(this.#snapshot(this.#reportedMs))
   }
 
-  #now(nowMs: number): Progress {
-    const { blocks, blocksNeeded, bytesLeft, peers } = this.#from?.need ?? nothing
-    const rate = this.#pace.rate(nowMs)
+  #snapshot(nowMs: number): Progress {
+    const { blocks, blocksNeeded, bytesLeft, peers } = this.#download?.need ?? emptyStatus
+    const rate = this.#rateMeter.rate(nowMs)
     return {
       route: this.#route,
       blocks,

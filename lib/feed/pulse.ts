@@ -1,13 +1,13 @@
+/** Decides when a feed listed in the trust counts as dead. */
 import { DAY, MINUTE } from '../base/units.ts'
 
-/** Time without a sign of life, peers being there, after which a feed is dead. */
+/** Connected time for which a feed must be unavailable. */
 const deadAfterMs = 7 * DAY
-/** One look counts no more than this: a machine that slept has listened to nobody. */
-const lookMaxMs = MINUTE
+/** Caps each interval, so that time spent suspended is not counted. */
+const maxIntervalMs = MINUTE
 
-/** How long a feed that the trust names has been silent. */
 export interface Pulse {
-  /** Milliseconds of listening without a sign, over restarts. */
+  /** Connected time since the feed was last available, accumulated across restarts. */
   readonly silentMs: number
   readonly isDead: boolean
 }
@@ -15,18 +15,18 @@ export interface Pulse {
 export const alive: Pulse = { silentMs: 0, isDead: false }
 
 export interface Look {
-  /** Milliseconds since the last look. */
+  /** Time since the previous observation. */
   readonly elapsedMs: number
-  /** Whether anybody is connected: who is alone hears nothing, and that says nothing. */
+  /** Without peers, silence says nothing about the feed. */
   readonly hasPeers: boolean
-  /** A peer holds blocks of the feed, and at least one of its blocks could be read here. */
+  /** A peer has the feed, and this node has read at least one of its blocks. */
   readonly isHeard: boolean
 }
 
-/** The pulse after one more look. A sign of life, however late, makes a dead feed live again. */
-export function beat(pulse: Pulse, { elapsedMs, hasPeers, isHeard }: Look): Pulse {
+/** Applies one observation. A dead feed recovers as soon as it is available again. */
+export function beat(liveness: Pulse, { elapsedMs, hasPeers, isHeard }: Look): Pulse {
   if (isHeard) return alive
-  if (!hasPeers) return pulse
-  const silentMs = Math.min(deadAfterMs, pulse.silentMs + Math.min(elapsedMs, lookMaxMs))
+  if (!hasPeers) return liveness
+  const silentMs = Math.min(deadAfterMs, liveness.silentMs + Math.min(elapsedMs, maxIntervalMs))
   return { silentMs, isDead: silentMs >= deadAfterMs }
 }

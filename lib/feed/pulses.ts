@@ -5,8 +5,8 @@ import { HOUR } from '../base/units.ts'
 import { alive, beat, type Look, type Pulse } from './pulse.ts'
 import * as json from '../records/json-format.ts'
 
-/** Silence is written down as often: a restart may forget so much of it. */
-const noteEveryMs = HOUR
+/** A crash loses at most this much accumulated silence. */
+const saveIntervalMs = HOUR
 
 const fileFormat = json.object<Pulse>({
   silentMs: ['silentMs', json.count],
@@ -14,71 +14,71 @@ const fileFormat = json.object<Pulse>({
 })
 
 /**
- * The pulse of each feed, with its silence in a plain file beside the proofs against others: a node
- * that is restarted every day must find out after seven days all the same (S35).
+ * Persists the liveness of each feed, so that a node that restarts daily still detects a dead feed
+ * after seven days (S35).
  */
 export class Pulses {
   readonly #disk: Disk
   readonly #folder: string
-  readonly #pulses = new Map<string, Pulse>()
-  /** Silence as it stands in the files. */
-  readonly #noted: Map<string, number>
+  readonly #states = new Map<string, Pulse>()
+  /** The `silentMs` last saved for each feed. */
+  readonly #savedMs: Map<string, number>
   readonly #queue = new SerialQueue()
 
-  private constructor(disk: Disk, folder: string, noted: ReadonlyMap<string, Pulse>) {
+  private constructor(disk: Disk, folder: string, saved: ReadonlyMap<string, Pulse>) {
     this.#disk = disk
     this.#folder = folder
-    for (const [name, pulse] of noted) this.#pulses.set(name, pulse)
-    this.#noted = new Map([...noted].map(([name, { silentMs }]) => [name, silentMs]))
+    for (const [name, liveness] of saved) this.#states.set(name, liveness)
+    this.#savedMs = new Map([...saved].map(([name, { silentMs }]) => [name, silentMs]))
   }
 
   static async open(disk: Disk, folder: string): Promise<Pulses> {
-    const noted = new Map<string, Pulse>()
+    const saved = new Map<string, Pulse>()
     for (const file of await disk.list(folder)) {
       const [, name] = /^([0-9a-f]{64})\.silent$/.exec(file) ?? []
       const bytes = name === undefined ? null : await disk.read(`${folder}/${file}`)
-      // A note that cannot be read begins at zero: it only delays an alarm.
-      const pulse = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
-      if (name !== undefined && pulse !== null) noted.set(name, pulse)
+      // An unreadable file restarts the count, which only delays the alarm.
+      const liveness = bytes === null ? null : json.parseOr(fileFormat, toText(bytes), () => null)
+      if (name !== undefined && liveness !== null) saved.set(name, liveness)
     }
-    return new Pulses(disk, folder, noted)
+    return new Pulses(disk, folder, saved)
   }
 
   of(feed: Bytes): Pulse {
-    return this.#pulses.get(toHex(feed)) ?? alive
+    return this.#states.get(toHex(feed)) ?? alive
   }
 
-  /** Counts one look; what it changed for good is on disk when this returns. */
-  async look(feed: Bytes, look: Look): Promise<{ readonly before: Pulse; readonly after: Pulse }> {
+  /** Applies an observation. A change of state is saved before this returns. */
+  async look(feed: Bytes, observation: Look): Promise<{ readonly before: Pulse; readonly after: Pulse }> {
     const name = toHex(feed)
     const before = this.of(feed)
-    const after = beat(before, look)
-    this.#pulses.set(name, after)
-    const noted = this.#noted.get(name) ?? 0
-    const isDue = after.silentMs >= noted + noteEveryMs || after.isDead !== before.isDead
-    if (isDue || after.silentMs < noted) await this.#write(name)
+    const after = beat(before, observation)
+    this.#states.set(name, after)
+    const saved = this.#savedMs.get(name) ?? 0
+    const isDue = after.silentMs >= saved + saveIntervalMs || after.isDead !== before.isDead
+    if (isDue || after.silentMs < saved) await this.#save(name)
     return { before, after }
   }
 
-  /** Writes down what an hour has not made due yet. */
+  /** Saves any unsaved silence. */
   async close(): Promise<void> {
-    for (const [name, { silentMs }] of this.#pulses) {
-      if (silentMs !== (this.#noted.get(name) ?? 0)) await this.#write(name)
+    for (const [name, { silentMs }] of this.#states) {
+      if (silentMs !== (this.#savedMs.get(name) ?? 0)) await this.#save(name)
     }
     await this.#queue.idle()
   }
 
-  /** One after the other, each with the newest word: an older note must not come last. */
-  async #write(name: string): Promise<void> {
-    this.#noted.set(name, this.#pulses.get(name)?.silentMs ?? 0)
-    await this.#queue.run(() => this.#put(name))
+  /** Writes are serialised and use the latest value, so a stale one cannot win. */
+  async #save(name: string): Promise<void> {
+    this.#savedMs.set(name, this.#states.get(name)?.silentMs ?? 0)
+    await this.#queue.run(() => this.#writeFile(name))
   }
 
-  async #put(name: string): Promise<void> {
-    const pulse = this.#pulses.get(name) ?? alive
+  async #writeFile(name: string): Promise<void> {
+    const liveness = this.#states.get(name) ?? alive
     const file = `${this.#folder}/${name}.silent`
-    if (pulse.silentMs === 0) return await this.#disk.remove(file)
+    if (liveness.silentMs === 0) return await this.#disk.remove(file)
     await this.#disk.makeFolder(this.#folder)
-    await this.#disk.writeDurable(file, fromText(`${json.stringify(fileFormat, pulse)}\n`))
+    await this.#disk.writeDurable(file, fromText(`${json.stringify(fileFormat, liveness)}\n`))
   }
 }

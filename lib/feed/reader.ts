@@ -11,56 +11,52 @@ import { translated } from './failure.ts'
 export interface FeedAlarm {
   readonly code: Extract<Code, 'FEED_FORK' | 'FEED_JUNK' | 'FEED_DEAD'>
   readonly feed: Bytes
-  /** One sentence for people; as it leaves the store it names the feed. */
+  /** Human-readable description. `FeedSet` prefixes it with the feed's name. */
   readonly text: string
 }
 
-type Fault = FeedAlarm & { readonly code: 'FEED_FORK' | 'FEED_JUNK' }
+type FatalAlarm = FeedAlarm & { readonly code: 'FEED_FORK' | 'FEED_JUNK' }
 
-/** What a reader tells its store. */
 export interface ReaderEvents {
-  /** Whether the block was of use; a feed of useless ones ends (S27). */
+  /** Returns whether the block was useful. Too many useless blocks end the feed (S27). */
   block(feed: Bytes, index: number, bytes: Bytes): Promise<boolean>
-  /** The feed is at an end for this node; `proof` is kept. */
-  ended(alarm: Fault, proof: unknown): Promise<void>
-  /** The feed was looked over; `isHeard`: it shows life. */
+  /** The feed was rejected permanently. `proof` should be stored. */
+  ended(alarm: FatalAlarm, proof: unknown): Promise<void>
+  /** Called on each poll. `isHeard` is true if the feed is available from peers. */
   looked(feed: Bytes, isHeard: boolean): Promise<void>
 }
 
 export interface FeedOptions {
   readonly key: Bytes
-  /**
-   * A block that nobody gives in this time is passed over (S30); as often the feed is looked over
-   * for a fork.
-   */
+  /** Time after which an unavailable block is skipped (S30). Also the fork check interval. */
   readonly withinMs: number
 }
 
 type State = 'reading' | 'forked' | 'junk' | 'closed'
 
 /**
- * Reads one feed from its first block on, one at a time. A fork of any kind, an oversize block or
- * 4,096 useless ones end it; what was handed on before stays where it is. The reader never forks
- * with its feed: hypercore would rewrite the copy without a word (S26).
+ * Reads one feed sequentially from its first block. Stops at a fork, an oversized block or 4,096
+ * useless blocks in a row; blocks already delivered remain valid. Forks are never followed, because
+ * hypercore would silently rewrite the local copy (S26).
  */
 export class FeedReader {
   readonly key: Bytes
   readonly #clock: Clock
   readonly #store: Corestore
   readonly #events: ReaderEvents
-  readonly #withinMs: number
+  readonly #timeoutMs: number
   #core: Hypercore
   #state: State = 'reading'
-  #next = 0
+  #nextIndex = 0
   #useless = 0
   #pumping: Promise<void> | null = null
-  #again = false
-  #cancelLook: () => void = noop
+  #needsDrain = false
+  #cancelPoll: () => void = noop
   #hasRead = false
 
   constructor(clock: Clock, store: Corestore, events: ReaderEvents, feed: FeedOptions) {
     this.key = feed.key
-    this.#withinMs = feed.withinMs
+    this.#timeoutMs = feed.withinMs
     this.#clock = clock
     this.#store = store
     this.#events = events
@@ -88,39 +84,39 @@ export class FeedReader {
       this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
     })
     await this.#core.ready()
-    this.#look()
+    this.#poll()
     this.#pump()
   }
 
   async close(): Promise<void> {
     if (this.#state === 'reading') this.#state = 'closed'
-    this.#cancelLook()
+    this.#cancelPoll()
     await this.#core.close()
     await this.#pumping
   }
 
-  /** A truncated feed shows in no event: its peers are asked for their fork number (S26). */
-  #look(): void {
+  /** Truncation emits no event, so the fork numbers of peers are polled (S26). */
+  #poll(): void {
     if (this.#state !== 'reading') return
-    this.#cancelLook = this.#clock.after(this.#withinMs, () => this.#look())
+    this.#cancelPoll = this.#clock.after(this.#timeoutMs, () => this.#poll())
     this.lookForFork()
     this.#pump()
-    // A length alone is no life: blocks that nobody gives are as good as none (S35).
-    const isHeld = this.#core.peers.some(({ remoteLength }) => remoteLength > 0)
-    this.#events.looked(this.key, isHeld && this.#hasRead).catch(inBackground)
+    // An advertised length is not enough: a block must have been readable (S35).
+    const isAdvertised = this.#core.peers.some(({ remoteLength }) => remoteLength > 0)
+    this.#events.looked(this.key, isAdvertised && this.#hasRead).catch(inBackground)
   }
 
-  /** Ends the feed if a peer shows another fork of it. */
+  /** Ends the feed if a peer advertises a later fork. */
   lookForFork(): void {
-    const other = this.#core.peers.find((peer) => peer.remoteFork > this.#core.fork)
-    if (other === undefined || this.#state !== 'reading') return
-    const text = `its owner cut it back and went on as fork ${other.remoteFork}`
-    const proof = { remoteFork: other.remoteFork, peer: other.remotePublicKey }
+    const forkedPeer = this.#core.peers.find((peer) => peer.remoteFork > this.#core.fork)
+    if (forkedPeer === undefined || this.#state !== 'reading') return
+    const text = `its owner truncated it and continued as fork ${forkedPeer.remoteFork}`
+    const proof = { remoteFork: forkedPeer.remoteFork, peer: forkedPeer.remotePublicKey }
     this.#end('forked', { code: 'FEED_FORK', feed: this.key, text }, proof)
   }
 
   #pump(): void {
-    this.#again = true
+    this.#needsDrain = true
     if (this.#pumping !== null || this.#state !== 'reading') return
     this.#pumping = this.#drain()
       .catch(inBackground)
@@ -130,42 +126,42 @@ export class FeedReader {
   }
 
   async #drain(): Promise<void> {
-    while (this.#again && this.#state === 'reading') {
-      this.#again = false
-      while (this.#state === 'reading' && this.#next < this.#core.length) {
-        const index = this.#next
-        // Alone there is nobody to ask; among peers a hole must not hide what follows it.
+    while (this.#needsDrain && this.#state === 'reading') {
+      this.#needsDrain = false
+      while (this.#state === 'reading' && this.#nextIndex < this.#core.length) {
+        const index = this.#nextIndex
+        // Without peers, wait. With peers, a missing block must not hold up later ones.
         if (this.#core.peers.length === 0 && !(await this.#core.has(index))) return
         const block = await this.#get(index)
         if (this.#core.closing !== null) return
-        this.#next = index + 1
-        await this.#take(index, block)
+        this.#nextIndex = index + 1
+        await this.#deliver(index, block)
       }
     }
   }
 
   /**
-   * A block, or null if it did not come in time or a fork closed the session under us. A block that
-   * is late stays asked for, and is handed on when some peer has it (S30).
+   * Returns a block, or null on timeout or if a fork closed the session. A timed-out request stays
+   * open, and its block is delivered if it arrives later (S30).
    */
   async #get(index: number): Promise<Bytes | null> {
-    const asked = this.#ask(index)
+    const request = this.#request(index)
     let cancel = noop
-    const late = new Promise<'late'>((resolve) => {
-      cancel = this.#clock.after(this.#withinMs, () => resolve('late'))
+    const timeout = new Promise<'late'>((resolve) => {
+      cancel = this.#clock.after(this.#timeoutMs, () => resolve('late'))
     })
-    const found = await Promise.race([asked, late])
+    const result = await Promise.race([request, timeout])
     cancel()
-    if (found !== 'late') return found
-    asked
+    if (result !== 'late') return result
+    request
       .then(async (block) => {
-        if (block !== null && this.#state === 'reading') await this.#take(index, block)
+        if (block !== null && this.#state === 'reading') await this.#deliver(index, block)
       })
       .catch(inBackground)
     return null
   }
 
-  async #ask(index: number): Promise<Bytes | null> {
+  async #request(index: number): Promise<Bytes | null> {
     try {
       const block = await this.#core.get(index)
       return block === null ? null : copy(block)
@@ -175,8 +171,8 @@ export class FeedReader {
     }
   }
 
-  /** Hands a block on; a missing one is of no use either. */
-  async #take(index: number, block: Bytes | null): Promise<void> {
+  /** Delivers a block to the listener. A missing block counts as useless. */
+  async #deliver(index: number, block: Bytes | null): Promise<void> {
     if (block !== null && block.byteLength > feedBlockBytesMax) {
       await this.#core.clear(index, index + 1)
       const text = `block ${index} has ${block.byteLength} bytes, at most ${feedBlockBytesMax}`
@@ -187,33 +183,33 @@ export class FeedReader {
     const useful = block !== null && (await this.#events.block(this.key, index, block))
     this.#useless = useful ? 0 : this.#useless + 1
     if (this.#useless < feedJunkBlocksMax) return
-    const text = `${this.#useless} blocks in a row were of no use`
+    const text = `${this.#useless} consecutive blocks were unusable`
     this.#end('junk', { code: 'FEED_JUNK', feed: this.key, text }, { index })
   }
 
-  #end(state: 'forked' | 'junk', alarm: Fault, proof: unknown): void {
+  #end(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): void {
     if (this.#state !== 'reading') return
     this.#state = state
-    this.#cancelLook()
+    this.#cancelPoll()
     this.#finish(state, alarm, proof).catch(inBackground)
   }
 
-  async #finish(state: 'forked' | 'junk', alarm: Fault, proof: unknown): Promise<void> {
+  async #finish(state: 'forked' | 'junk', alarm: FatalAlarm, proof: unknown): Promise<void> {
     await this.#core.close()
-    if (state === 'forked') await this.#takeHeld()
+    if (state === 'forked') await this.#deliverStored()
     await this.#events.ended(alarm, proof)
   }
 
-  /** Every statement held before the fork counts: a feed is a mailbox (S26, S29). */
-  async #takeHeld(): Promise<void> {
-    const quiet = this.#store.session({ active: false })
-    const core = quiet.get({ key: this.key, allowFork: false, active: false })
+  /** Delivers the blocks stored before the fork, whose statements remain valid (S26, S29). */
+  async #deliverStored(): Promise<void> {
+    const passiveStore = this.#store.session({ active: false })
+    const core = passiveStore.get({ key: this.key, allowFork: false, active: false })
     try {
       await core.ready()
-      for (; this.#next < core.length; this.#next += 1) {
-        const block = await core.get(this.#next, { wait: false })
+      for (; this.#nextIndex < core.length; this.#nextIndex += 1) {
+        const block = await core.get(this.#nextIndex, { wait: false })
         if (block === null || block.byteLength > feedBlockBytesMax) continue
-        await this.#events.block(this.key, this.#next, copy(block))
+        await this.#events.block(this.key, this.#nextIndex, copy(block))
       }
     } finally {
       await core.close()

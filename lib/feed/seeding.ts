@@ -3,24 +3,27 @@ import type { CoreRef } from '../records/authority/release.ts'
 import { hash } from '../trust/hash.ts'
 
 /**
- * How much a node carries for others. `full`: every tree it installs, large ones by ticket;
- * `sparse`: what it fetched, and whole trees by ticket; `off`: only what it is fetching itself.
+ * How much a node seeds.
+ * - `full`: every tree it installs, but only a share of the large ones.
+ * - `sparse`: the blocks it downloaded, plus a share of complete trees.
+ * - `off`: only cores it is currently downloading.
  */
 export type Seed = 'full' | 'sparse' | 'off'
 
-/** Stored bytes above which not everybody carries a tree whole. */
+/** Cores above this size are seeded by only a share of the nodes. */
 const largeBytes = 256_000_000
-/** Of large trees, one node in so many. */
-const oneIn = 4
+/** That share is one node in this many. */
+const seederRatio = 4
 
 /**
- * Whether a node makes a core whole for others (S109). The ticket is its own: about one node in
- * four draws each core, and the same ones each time. Without a ticket it always does.
+ * Whether this node rebuilds the complete core for seeding (S109). Hashing `ticket`, the node's
+ * key, selects a stable quarter of the nodes per core. Without a ticket, `full` always seeds and
+ * `sparse` never does.
  */
-export function makesWhole(seed: Seed, ticket: Bytes | null, core: CoreRef): boolean {
-  if (seed === 'off') return false
-  if (seed === 'full' && (core.bytes <= largeBytes || ticket === null)) return true
+export function makesWhole(policy: Seed, ticket: Bytes | null, core: CoreRef): boolean {
+  if (policy === 'off') return false
+  if (policy === 'full' && (core.bytes <= largeBytes || ticket === null)) return true
   if (ticket === null) return false
   const [first = 0] = hash([fromText('upswell/seed/v1'), ticket, core.key])
-  return first % oneIn === 0
+  return first % seederRatio === 0
 }

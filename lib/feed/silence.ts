@@ -1,36 +1,36 @@
+/**
+ * Hypercore reports conflicts with `console.log`, which would corrupt JSON output. While a store is
+ * open, its lines become log events. Other output passes through.
+ */
 import type { Log } from '../base/ports.ts'
 
-/**
- * hypercore prints a conflict with `console.log`. A command that promises JSON shares that stdout,
- * so while a store is open lines with this mark become log events; everything else passes.
- */
-const mark = '[hypercore] '
+const prefix = '[hypercore] '
 
-let open = 0
+let activeCount = 0
 let original: typeof console.log | null = null
 const logs = new Set<Log>()
 
-/** Starts the redirection; the returned function ends it, and the last one restores the console. */
+/** Returns a function that ends the redirection. The last one to end restores the console. */
 export function silenceHypercore(log: Log): () => void {
   /* oxlint-disable no-console -- this file exists to keep others from it */
-  if (open === 0) {
+  if (activeCount === 0) {
     const print = console.log
     original = print
     console.log = (...parts: unknown[]) => {
       const [first] = parts
-      if (typeof first !== 'string' || !first.startsWith(mark)) return print(...parts)
-      for (const one of logs) one('hypercore', { text: first.slice(mark.length) })
+      if (typeof first !== 'string' || !first.startsWith(prefix)) return print(...parts)
+      for (const logger of logs) logger('hypercore', { text: first.slice(prefix.length) })
     }
   }
-  open += 1
+  activeCount += 1
   logs.add(log)
   let ended = false
   return () => {
     if (ended) return
     ended = true
-    open -= 1
+    activeCount -= 1
     logs.delete(log)
-    if (open === 0 && original !== null) console.log = original
+    if (activeCount === 0 && original !== null) console.log = original
   }
   /* oxlint-enable no-console */
 }

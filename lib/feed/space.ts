@@ -4,44 +4,40 @@ import { formatSize, MIB, SECOND } from '../base/units.ts'
 import { inBackground } from '../base/life.ts'
 import type { Artifact } from '../records/authority/release.ts'
 
-/** While bytes come, the disk is looked at so often. */
-const lookEveryMs = 2 * SECOND
-/**
- * Below this nothing more is fetched. The storage of cores does not survive a write that fails: it
- * must never come to one.
- */
+const pollIntervalMs = 2 * SECOND
+/** Downloads stop below this much free space, because a failed write disables the core storage. */
 const reserveBytes = 16 * MIB
 
-/** Room for one tree, and for its blocks in the store. */
+/** Checks that there is space for a tree and its blocks, before and during a download. */
 export class Space {
-  readonly #ports: { readonly clock: Clock; readonly disk: Disk }
-  readonly #what: { readonly artifact: Artifact; readonly into: string; readonly store: string }
+  readonly #deps: { readonly clock: Clock; readonly disk: Disk }
+  readonly #target: { readonly artifact: Artifact; readonly into: string; readonly store: string }
   #cancel: () => void = () => undefined
   #closed = false
 
   constructor(
-    ports: { readonly clock: Clock; readonly disk: Disk },
-    what: { readonly artifact: Artifact; readonly into: string; readonly store: string }
+    deps: { readonly clock: Clock; readonly disk: Disk },
+    target: { readonly artifact: Artifact; readonly into: string; readonly store: string }
   ) {
-    this.#ports = ports
-    this.#what = what
+    this.#deps = deps
+    this.#target = target
   }
 
-  /** Before the first byte: the tree may take half of what is free. Throws `NO_SPACE`. */
+  /** Call before downloading. The tree may use half of the free space. Throws `NO_SPACE`. */
   async check(): Promise<void> {
-    const { artifact, into, store } = this.#what
-    const { disk } = this.#ports
+    const { artifact, into, store } = this.#target
+    const { disk } = this.#deps
     const parent = into.slice(0, Math.max(1, into.lastIndexOf('/')))
     await disk.makeFolder(parent)
-    await need(disk, parent, 2 * artifact.bytes)
+    await requireFreeSpace(disk, parent, 2 * artifact.bytes)
     await checkRoom(disk, store, Math.min(artifact.tree.bytes, artifact.bytes))
   }
 
-  /** Calls `full` at each look that finds the disk of the store nearly full. */
-  watch(full: (error: OtaError) => void): void {
+  /** Polls the store's disk and calls `onFull` whenever it is nearly full. */
+  watch(onFull: (error: OtaError) => void): void {
     if (this.#closed) return
-    this.#cancel = this.#ports.clock.after(lookEveryMs, () => {
-      this.#look(full).catch(inBackground)
+    this.#cancel = this.#deps.clock.after(pollIntervalMs, () => {
+      this.#poll(onFull).catch(inBackground)
     })
   }
 
@@ -50,32 +46,32 @@ export class Space {
     this.#cancel()
   }
 
-  async #look(full: (error: OtaError) => void): Promise<void> {
+  async #poll(onFull: (error: OtaError) => void): Promise<void> {
     try {
-      await need(this.#ports.disk, this.#what.store, reserveBytes)
+      await requireFreeSpace(this.#deps.disk, this.#target.store, reserveBytes)
     } catch (error) {
       if (!(error instanceof OtaError)) throw error
-      if (!this.#closed) full(error)
+      if (!this.#closed) onFull(error)
     }
-    this.watch(full)
+    this.watch(onFull)
   }
 }
 
-/** Room for a core of so many bytes in the store. Throws `NO_SPACE`. */
+/** Throws `NO_SPACE` unless the store has space for a core of this size. */
 export async function checkRoom(disk: Disk, store: string, bytes: number): Promise<void> {
-  await need(disk, store, bytes + reserveBytes)
+  await requireFreeSpace(disk, store, bytes + reserveBytes)
 }
 
-async function need(disk: Disk, folder: string, bytes: number): Promise<void> {
+async function requireFreeSpace(disk: Disk, folder: string, bytes: number): Promise<void> {
   const free = await disk.freeBytes(folder)
   if (free >= bytes) return
   const facts = { have: free, need: bytes }
   throw new OtaError(
     'NO_SPACE',
-    `${formatSize(bytes)} of free disk are needed in "${folder}", ${formatSize(free)} are there`,
+    `need ${formatSize(bytes)} of free disk in "${folder}", have ${formatSize(free)}`,
     {
       facts,
-      hint: 'free some: it goes on by itself'
+      hint: 'free some disk space; the download resumes automatically'
     }
   )
 }

@@ -17,152 +17,150 @@ import { silenceHypercore } from './silence.ts'
 import type { FetchCoreOptions } from './fetches.ts'
 import type { FetchTreeOptions, Rebuilt, TreeCores } from './trees.ts'
 
-/** How often a node's store looks at its disk. */
-const lookEveryMs = 30 * SECOND
-/** Below this a write of the storage may have failed, and it takes no further one. */
+const diskCheckIntervalMs = 30 * SECOND
+/** Below this much free space a write may have failed, after which the storage rejects all. */
 const fullBytes = 4 * MIB
-/** So much must be free again before it is opened anew. */
-const spaceAgainBytes = 32 * MIB
+/** Free space required before the store is reopened. */
+const reopenFreeBytes = 32 * MIB
 
 type AlarmListener = (alarm: FeedAlarm) => void
 
-/** Who is at the other end, as far as bytes go. */
+/** What replication needs to know about the peer on a stream. */
 interface StreamPeer {
-  /** It runs an old release: it gets every byte, after those who run a newer one. */
+  /** The peer runs an old release and is served after the others. */
   readonly isBehind: boolean
-  /** This is a second connection to the same peer, for what is asked of it; false unless told. */
+  /** This stream is the peer's data connection. Defaults to false. */
   readonly isData?: boolean
-  /** That second connection, or null; asking for it has one made where it can. */
+  /** Returns the peer's data connection, or null. Starts one if possible. */
   readonly data?: () => object | null
 }
 
-/** The encrypted stream itself, as cores name it: some connections are a wrapper around it. */
-function noiseOf(stream: object): object {
+/** Unwraps a connection to its Noise stream, by which hypercore identifies it. */
+function unwrapNoise(stream: object): object {
   const { noiseStream } = stream as { readonly noiseStream?: object }
   return noiseStream ?? stream
 }
 
-/** A connection as a swarm gives it: a duplex that closes once. */
 interface ClosingStream {
   once(event: 'close', fn: () => void): unknown
 }
 
 /**
- * Everything of hypercore this program needs: feeds as mailboxes, and static cores. It opens no
- * connection itself: whoever owns the swarm hands each one to `replicate`.
+ * The facade over hypercore: signer feeds carry statements, and static cores carry release files.
+ * It opens no connections; the owner of the swarm passes each one to `replicate`.
  */
 export class Store extends Life {
   readonly #clock: Clock
-  readonly #dice: Dice
+  readonly #random: Dice
   readonly #log: Log
   readonly #options: StoreOptions
   readonly #streams = new Set<object>()
   readonly #peers = new WeakMap<object, StreamPeer>()
   readonly #blockListeners = new Map<BlockListener, () => void>()
   readonly #alarmListeners = new Map<AlarmListener, () => void>()
-  #opened: Opened | null = null
+  #session: Opened | null = null
   #feedKeys: readonly Bytes[] = []
-  /** A write failed, or may have, for want of space. */
+  /** A write failed, or may have failed, because the disk was full. */
   #wasFull = false
-  #healing: Promise<void> | null = null
-  #cancelLook: () => void = () => undefined
+  #reopening: Promise<void> | null = null
+  #cancelDiskCheck: () => void = () => undefined
 
-  constructor(clock: Clock, dice: Dice, log: Log, options: StoreOptions) {
+  constructor(clock: Clock, random: Dice, log: Log, options: StoreOptions) {
     super()
     this.#clock = clock
-    this.#dice = dice
+    this.#random = random
     this.#log = log
     this.#options = options
   }
 
   /**
-   * Errors: `LOCKED` if another process has the store, `STORE_MOVED` for a copy that is no cache,
-   * `NO_SPACE`, `INTERNAL` with the cause.
+   * Throws `LOCKED` if another process has the store open, `STORE_MOVED` for a copied store that is
+   * not a cache, `NO_SPACE` or `INTERNAL`.
    */
   protected override async start(): Promise<void> {
     const { disk, folder } = this.#options
     const restore = silenceHypercore(this.#log)
     this.own({ close: restore })
     await disk.makeFolder(`${folder}/feeds`)
-    this.#opened = await Opened.open(this.#ports(), this.#options)
+    this.#session = await Opened.open(this.#sessionDeps(), this.#options)
     this.own({
       close: async () => {
-        this.#cancelLook()
-        await this.#healing?.catch(inBackground)
-        await this.#opened?.close()
+        this.#cancelDiskCheck()
+        await this.#reopening?.catch(inBackground)
+        await this.#session?.close()
       }
     })
-    if (this.#options.cache === true && this.#options.corestore === undefined) this.#lookLater()
+    if (this.#options.cache === true && this.#options.corestore === undefined) this.#scheduleDiskCheck()
   }
 
-  #ports(): StorePorts {
+  #sessionDeps(): StorePorts {
     return {
       clock: this.#clock,
-      dice: this.#dice,
+      dice: this.#random,
       log: this.#log,
       streams: () => [...this.#streams].filter((stream) => !this.#isData(stream)),
-      dataOf: (stream) => this.#peers.get(noiseOf(stream))?.data?.() ?? null,
+      dataOf: (stream) => this.#peers.get(unwrapNoise(stream))?.data?.() ?? null,
       isLast: (stream) => this.#peers.get(stream)?.isBehind === true
     }
   }
 
   #isData(stream: object): boolean {
-    return this.#peers.get(noiseOf(stream))?.isData === true
+    return this.#peers.get(unwrapNoise(stream))?.isData === true
   }
 
-  #lookLater(): void {
+  #scheduleDiskCheck(): void {
     if (this.closing !== null) return
-    this.#cancelLook = this.#clock.after(lookEveryMs, () => {
-      this.#look()
+    this.#cancelDiskCheck = this.#clock.after(diskCheckIntervalMs, () => {
+      this.#checkDisk()
         .catch(inBackground)
-        .finally(() => this.#lookLater())
+        .finally(() => this.#scheduleDiskCheck())
         .catch(inBackground)
     })
   }
 
-  async #look(): Promise<void> {
+  async #checkDisk(): Promise<void> {
     const free = await this.#options.disk.freeBytes(this.#options.folder)
     if (free < fullBytes && !this.#wasFull) {
       this.#wasFull = true
       this.#log('NO_SPACE', { folder: this.#options.folder, free })
     }
-    if (this.#wasFull && free >= spaceAgainBytes) await this.#heal()
+    if (this.#wasFull && free >= reopenFreeBytes) await this.#recover()
   }
 
-  /** The storage takes no write after one that failed: it is closed, and opened anew. */
-  async #heal(): Promise<void> {
-    this.#healing ??= this.#openAnew().finally(() => {
-      this.#healing = null
+  /** Reopens the storage, which rejects all writes after one has failed. */
+  async #recover(): Promise<void> {
+    this.#reopening ??= this.#reopen().finally(() => {
+      this.#reopening = null
     })
-    await this.#healing
+    await this.#reopening
   }
 
-  async #openAnew(): Promise<void> {
+  async #reopen(): Promise<void> {
     if (this.closing !== null) return
-    const before = this.#open()
-    await before.trees.stop(new OtaError('NO_SPACE', 'the disk was full: the store is opened anew'))
-    // What it could not write it cannot write now either; peers have it.
-    await before.close().catch(inBackground)
-    this.#opened = await Opened.open(this.#ports(), this.#options)
-    const { mailboxes } = this.#opened
+    const previous = this.#requireSession()
+    await previous.trees.stop(new OtaError('NO_SPACE', 'the disk was full; reopening the store'))
+    // Closing may fail to flush. The lost data can be fetched from peers.
+    await previous.close().catch(inBackground)
+    this.#session = await Opened.open(this.#sessionDeps(), this.#options)
+    const { mailboxes: feedSet } = this.#session
     this.#wasFull = false
     for (const fn of this.#blockListeners.keys()) {
-      this.#blockListeners.set(fn, mailboxes.onBlock(fn))
+      this.#blockListeners.set(fn, feedSet.onBlock(fn))
     }
     for (const fn of this.#alarmListeners.keys()) {
-      this.#alarmListeners.set(fn, mailboxes.onAlarm(fn))
+      this.#alarmListeners.set(fn, feedSet.onAlarm(fn))
     }
-    for (const stream of this.#streams) this.#opened.replicate(stream, this.#isData(stream))
-    await mailboxes.openFeeds(this.#feedKeys)
+    for (const stream of this.#streams) this.#session.replicate(stream, this.#isData(stream))
+    await feedSet.openFeeds(this.#feedKeys)
     this.#log('store-opened-anew', { folder: this.#options.folder })
   }
 
-  /** Runs `deed` on a store that can write, and notes if it finds that it cannot. */
-  async #onTrees<T>(deed: (trees: TreeCores) => Promise<T>): Promise<T> {
-    if (this.#wasFull && this.#options.cache === true) await this.#look()
-    await this.#healing
+  /** Runs `action` after any pending recovery, and records a full disk. */
+  async #withTrees<T>(action: (trees: TreeCores) => Promise<T>): Promise<T> {
+    if (this.#wasFull && this.#options.cache === true) await this.#checkDisk()
+    await this.#reopening
     try {
-      return await deed(this.#open().trees)
+      return await action(this.#requireSession().trees)
     } catch (error) {
       if (isStoreFull(error)) this.#wasFull = true
       throw error
@@ -170,33 +168,33 @@ export class Store extends Life {
   }
 
   /**
-   * Serves and fetches over one connection, until it closes. The same one twice is once. `peer` is
-   * asked at each block whether others come first.
+   * Replicates over a connection until it closes. Idempotent per stream. `peer.isBehind` is read on
+   * each request to set its priority.
    */
   replicate(stream: object, peer?: StreamPeer): void {
     if (this.#streams.has(stream) || this.closing !== null) return
-    if (peer !== undefined) this.#peers.set(noiseOf(stream), peer)
-    const opened = this.#open()
+    if (peer !== undefined) this.#peers.set(unwrapNoise(stream), peer)
+    const session = this.#requireSession()
     this.#streams.add(stream)
     // Every swarm connection is a duplex with this event.
     const closing = stream as ClosingStream
     closing.once('close', () => this.#streams.delete(stream))
-    opened.replicate(stream, this.#isData(stream))
+    session.replicate(stream, this.#isData(stream))
   }
 
   /**
-   * Reads exactly these feeds (≤ 4) from now on. A feed once found forked or junk stays shut, and
-   * is named again by an alarm after each start. Throws `OVER_LIMIT` for more.
+   * Replaces the set of feeds being read. Throws `OVER_LIMIT` for more than four. Forked or junk
+   * feeds stay closed and raise an alarm after each start.
    */
   async openFeeds(keys: readonly Bytes[]): Promise<void> {
-    await this.#healing
-    await this.#open().mailboxes.openFeeds(keys)
+    await this.#reopening
+    await this.#requireSession().mailboxes.openFeeds(keys)
     this.#feedKeys = keys
   }
 
-  /** Blocks of all feeds, in order within each, from the first on at every start. */
+  /** Subscribes to the blocks of all feeds. Each feed is replayed in order at every start. */
   onBlock(listener: BlockListener): () => void {
-    this.#blockListeners.set(listener, this.#open().mailboxes.onBlock(listener))
+    this.#blockListeners.set(listener, this.#requireSession().mailboxes.onBlock(listener))
     return () => {
       this.#blockListeners.get(listener)?.()
       this.#blockListeners.delete(listener)
@@ -204,7 +202,7 @@ export class Store extends Life {
   }
 
   onAlarm(listener: AlarmListener): () => void {
-    this.#alarmListeners.set(listener, this.#open().mailboxes.onAlarm(listener))
+    this.#alarmListeners.set(listener, this.#requireSession().mailboxes.onAlarm(listener))
     return () => {
       this.#alarmListeners.get(listener)?.()
       this.#alarmListeners.delete(listener)
@@ -212,86 +210,86 @@ export class Store extends Life {
   }
 
   feeds(): readonly FeedView[] {
-    return this.#open().mailboxes.feeds()
+    return this.#requireSession().mailboxes.feeds()
   }
 
-  /** Asks now whether a feed was cut back; by itself this happens every half minute. */
+  /** Checks for truncated feeds now. This also runs every 30 seconds. */
   lookForForks(): void {
-    this.#open().mailboxes.lookForForks()
+    this.#requireSession().mailboxes.lookForForks()
   }
 
-  /** The proof kept against a feed, as JSON text; null while the feed is good. */
+  /** The JSON proof stored for a denylisted feed, or null. */
   async proofAgainst(feed: Bytes): Promise<string | null> {
-    return await this.#open().mailboxes.proofAgainst(feed)
+    return await this.#requireSession().mailboxes.proofAgainst(feed)
   }
 
-  /** The feed this key pair writes; the same object each time. */
+  /** Opens the feed that this key pair writes. Repeated calls return the same object. */
   async ownFeed(pair: KeyPair): Promise<OwnFeed> {
-    return await this.#open().mailboxes.ownFeed(pair)
+    return await this.#requireSession().mailboxes.ownFeed(pair)
   }
 
-  /** Stores the whole tree core of a packed folder, so that peers can take it from here. */
+  /** Stores the tree core of a packed folder for seeding. */
   async buildTreeCore(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
-    await this.#onTrees(async (trees) => await trees.build(pack))
+    await this.#withTrees(async (trees) => await trees.build(pack))
   }
 
-  /** Stores a whole patch core, so that peers can take routes from here. */
+  /** Stores a patch core for seeding. */
   async buildPatchCore(pack: Pick<PatchPack, 'core' | 'blocks'>): Promise<void> {
-    await this.#onTrees(async (trees) => await trees.build(pack))
+    await this.#withTrees(async (trees) => await trees.build(pack))
   }
 
   /**
-   * Fetches what is missing and makes the tree in `into`, by the cheapest way first: a patch from a
-   * local tree, a chain of them, chunks, or the solid stream. Blocks that came stay after an error,
-   * and are not fetched again. Errors of `unpackTree`, `NO_PEERS`, `TIMEOUT`, `HELD` for a release
-   * whose ways cost too much for nothing, or the signal's reason.
+   * Downloads a tree into `into`, trying the cheapest route first: a patch, a chain of patches,
+   * chunks or the solid stream. Received blocks are kept after an error. Throws `NO_PEERS`,
+   * `TIMEOUT`, `HELD` if the download budget is exhausted, the errors of `unpackTree`, or the abort
+   * reason.
    */
   async fetchTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    await this.#onTrees(async (trees) => await trees.fetch(artifact, options))
+    await this.#withTrees(async (trees) => await trees.fetch(artifact, options))
   }
 
   /**
-   * Fetches all of a core and shows it: for those who carry for others and unpack nothing.
-   * `NO_PEERS`, `TIMEOUT`, `NO_SPACE`, or the signal's reason; what came stays.
+   * Downloads and announces a whole core without unpacking it, for seeders. Throws `NO_PEERS`,
+   * `TIMEOUT`, `NO_SPACE` or the abort reason. Received blocks are kept.
    */
   async fetchCore(core: CoreRef, options: FetchCoreOptions = {}): Promise<void> {
-    await this.#onTrees(async (trees) => await trees.fetchCore(core, options))
+    await this.#withTrees(async (trees) => await trees.fetchCore(core, options))
   }
 
   /**
-   * Makes the tree core whole from installed files, so that this node seeds all of it (S109).
-   * `differs`: this machine's encoder gives other bytes; what was fetched stays, nothing else is
-   * stored. `sparse`: it is not this node's to carry, or over the quota. Throws `HASH_MISMATCH` if
-   * the folder is not the signed tree.
+   * Rebuilds the complete tree core from installed files for seeding (S109). Returns `differs` if
+   * the local encoder produces different bytes, and `sparse` if the seeding policy or quota
+   * excludes the core; both leave the store unchanged. Throws `HASH_MISMATCH` if the folder is not
+   * the signed tree.
    */
   async rebuild(artifact: Artifact, folder: string): Promise<Rebuilt> {
-    return await this.#onTrees(async (trees) => await trees.rebuild(artifact, folder))
+    return await this.#withTrees(async (trees) => await trees.rebuild(artifact, folder))
   }
 
   async hasWhole(core: CoreRef): Promise<boolean> {
-    return await this.#onTrees(async (trees) => await trees.isWhole(core))
+    return await this.#withTrees(async (trees) => await trees.isWhole(core))
   }
 
   /**
-   * Connected peers that hold all blocks of a static core or of a feed. The first call opens the
-   * core on every connection and says 0: call again.
+   * Number of connected peers with a complete copy of a core or feed. The first call starts
+   * watching and returns 0.
    */
   holders(core: Pick<CoreRef, 'key' | 'blocks'>): number {
-    return this.#healing === null ? this.#open().trees.holders(core) : 0
+    return this.#reopening === null ? this.#requireSession().trees.holders(core) : 0
   }
 
-  /** The blocks of a core that is whole here, in order; throws `INCOMPLETE` where one is not. */
+  /** Yields the stored blocks of a core in order. Throws `INCOMPLETE` if one is missing. */
   blocks(core: CoreRef): AsyncIterable<Bytes> {
-    return this.#open().trees.blocks(core)
+    return this.#requireSession().trees.blocks(core)
   }
 
-  /** Deletes a tree core or a patch core. The disk comes back one release late at worst. */
+  /** Deletes a tree or patch core. The space may not be reclaimed until the next release. */
   async drop(core: CoreRef): Promise<void> {
-    await this.#onTrees(async (trees) => await trees.drop(core))
+    await this.#withTrees(async (trees) => await trees.drop(core))
   }
 
-  #open(): Opened {
-    assert(this.#opened !== null, 'the store is open')
-    return this.#opened
+  #requireSession(): Opened {
+    assert(this.#session !== null, 'the store is open')
+    return this.#session
   }
 }

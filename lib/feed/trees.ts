@@ -21,19 +21,19 @@ import { checkRoom, Space } from './space.ts'
 import { Ways, type Failures, type LocalTree } from './ways/ways.ts'
 
 export interface FetchTreeOptions extends FetchCoreOptions {
-  /** A folder that does not exist yet; it holds the tree, or nothing after an error. */
+  /** Destination folder. Must not exist yet, and is removed on error. */
   readonly into: string
-  /** Local trees that patches may start from; their contents and chunks are not fetched. */
+  /** Local trees that can be patch bases. Their files and chunks are also reused. */
   readonly bases?: readonly LocalTree[]
-  /** Other local folders whose contents and chunks need not be fetched. */
+  /** Further local folders whose files and chunks are reused. */
   readonly reuse?: readonly string[]
-  /** Other releases of the same platform, through which a chain of patches may lead. */
+  /** Other releases for this platform, as possible steps in a patch chain. */
   readonly others?: readonly Artifact[]
-  /** Largest decoder window this machine grants, in bits; as the store was told unless told. */
+  /** Largest decoder window allowed, in bits. Defaults to the store's setting. */
   readonly lgwinMax?: number
 }
 
-/** What came of making a tree core whole from files. */
+/** See `ReleaseStore.rebuild`. */
 export type Rebuilt = 'whole' | 'rebuilt' | 'differs' | 'sparse'
 
 interface Seeding {
@@ -52,25 +52,23 @@ export interface TreePorts {
   readonly lgwinMax: number
 }
 
-/**
- * The static cores of one store: built, fetched, rebuilt from files, dropped.
- */
+/** Builds, downloads, rebuilds and deletes the tree and patch cores of a store. */
 export class TreeCores {
-  readonly #ports: TreePorts
+  readonly #deps: TreePorts
   readonly #cores: Cores
-  readonly #build: BuildTools
+  readonly #builderDeps: BuildTools
   readonly #streams: () => readonly object[]
   readonly #folder: string
   readonly #seeding: Seeding
   readonly #presence: Presence
-  readonly #fetches: Fetches
-  /** Ways that gave wrong bytes, by tree core; forgotten with the release. */
+  readonly #downloads: Fetches
+  /** Failed routes by tree core key. Cleared when the core is dropped. */
   readonly #failures = new Map<string, Failures>()
   readonly #mutex = new KeyedMutex()
   readonly #limit = pLimit(openCoresMax)
 
   constructor(
-    ports: TreePorts,
+    deps: TreePorts,
     cores: Cores,
     options: {
       folder: string
@@ -81,75 +79,75 @@ export class TreeCores {
       stallMs: number
     }
   ) {
-    this.#ports = ports
+    this.#deps = deps
     this.#cores = cores
-    this.#build = { cores, dice: ports.dice, disk: ports.disk, journal: options.journal }
+    this.#builderDeps = { cores, dice: deps.dice, disk: deps.disk, journal: options.journal }
     this.#folder = options.folder
     this.#seeding = options.seeding
     const { streams, dataOf, stallMs } = options
-    const { clock, dice, log, mirrors } = ports
+    const { clock, dice: random, log, mirrors } = deps
     this.#streams = streams
     this.#presence = new Presence({ clock, cores, streams })
-    const given = { clock, dice, log, cores, mirrors, streams, dataOf, stallMs }
-    this.#fetches = new Fetches(given)
+    const downloadDeps = { clock, dice: random, log, cores, mirrors, streams, dataOf, stallMs }
+    this.#downloads = new Fetches(downloadDeps)
   }
 
   async open(): Promise<void> {
-    await atDoor('clear a half-built core', async () => await clearHalfBuilt(this.#build))
+    await atDoor('clear a half-built core', async () => await clearHalfBuilt(this.#builderDeps))
   }
 
   async close(): Promise<void> {
     await this.#presence.close()
   }
 
-  /** Ends every fetch with `error`, and waits until nothing is under way. */
+  /** Fails all downloads with `error` and waits for pending operations. */
   async stop(error: OtaError): Promise<void> {
-    this.#fetches.stop(error)
+    this.#downloads.stop(error)
     await this.#mutex.idle()
   }
 
   async isWhole(ref: CoreRef): Promise<boolean> {
-    return await atDoor('look at a core', async () => {
+    return await atDoor('inspect a core', async () => {
       return await this.#cores.isWhole(ref.key, ref.blocks)
     })
   }
 
   async build(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
-    await this.#mutex.run(toHex(pack.core.key), async () => await this.#makeWhole(pack))
+    await this.#mutex.run(toHex(pack.core.key), async () => await this.#storeComplete(pack))
   }
 
   async fetch(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
     const { tree, patch } = artifact
-    const deed = async (): Promise<void> => await this.#fetchNow(artifact, options)
-    const alone = async (): Promise<void> =>
-      patch === null ? await deed() : await this.#mutex.run(toHex(patch.key), deed)
-    await unlessEnded(options.signal, async () => {
-      await this.#limit(async () => await this.#mutex.run(toHex(tree.key), alone))
+    const task = async (): Promise<void> => await this.#downloadTree(artifact, options)
+    const withPatchLock = async (): Promise<void> =>
+      patch === null ? await task() : await this.#mutex.run(toHex(patch.key), task)
+    await withAbortReason(options.signal, async () => {
+      await this.#limit(async () => await this.#mutex.run(toHex(tree.key), withPatchLock))
     })
   }
 
-  /** Fetches a whole core as it is, and shows it. */
+  /** Downloads and announces a whole core. */
   async fetchCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
-    await unlessEnded(options.signal, async () => await this.#coreNow(ref, options))
+    await withAbortReason(options.signal, async () => await this.#downloadCore(ref, options))
   }
 
-  async #coreNow(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
+  async #downloadCore(ref: CoreRef, options: FetchCoreOptions): Promise<void> {
     await this.#limit(async () => {
       await this.#mutex.run(toHex(ref.key), async () => {
         if (await this.isWhole(ref)) return
-        await checkRoom(this.#ports.disk, this.#folder, ref.bytes)
-        const gauge = new Gauge(this.#ports.clock, options.onProgress)
-        const opening = this.#fetches.open(ref, gauge, options)
+        await checkRoom(this.#deps.disk, this.#folder, ref.bytes)
+        const progress = new Gauge(this.#deps.clock, options.onProgress)
+        const opening = this.#downloads.open(ref, progress, options)
         let route: string | null = null
         try {
           const fetch = await opening
-          gauge.onto('core', fetch)
+          progress.onto('core', fetch)
           const all = Array.from({ length: ref.blocks }, (_, index) => index)
           await fetch.ask(all, ref.bytes / ref.blocks)
           for (const index of all) await fetch.here(index)
           route = 'core'
         } finally {
-          await this.#endFetch(ref, opening, route)
+          await this.#finishDownload(ref, opening, route)
         }
       })
     })
@@ -158,33 +156,33 @@ export class TreeCores {
   async rebuild(artifact: Artifact, folder: string): Promise<Rebuilt> {
     return await this.#mutex.run(toHex(artifact.tree.key), async () => {
       if (await this.isWhole(artifact.tree)) return 'whole'
-      if (!(await this.#carries(artifact.tree))) return 'sparse'
+      if (!(await this.#shouldSeed(artifact.tree))) return 'sparse'
       const { platform, bytes } = artifact
-      return await this.#ports.work.packed({ folder, platform, bytes }, async (pack) => {
-        return await this.#fromPack(artifact, folder, pack)
+      return await this.#deps.work.packed({ folder, platform, bytes }, async (pack) => {
+        return await this.#rebuildFromPack(artifact, folder, pack)
       })
     })
   }
 
-  async #fromPack(artifact: Artifact, folder: string, pack: Pack): Promise<Rebuilt> {
+  async #rebuildFromPack(artifact: Artifact, folder: string, pack: Pack): Promise<Rebuilt> {
     if (!equal(pack.treeDigest, artifact.treeDigest)) {
-      const text = `"${folder}" is not the signed tree: nothing is built from it`
-      throw new OtaError('HASH_MISMATCH', text, { facts: { folder } })
+      const message = `cannot rebuild the core: "${folder}" is not the signed tree`
+      throw new OtaError('HASH_MISMATCH', message, { facts: { folder } })
     }
     if (!equal(pack.core.key, artifact.tree.key)) {
-      this.#ports.log('REBUILD_DIFFERS', { core: toHex(artifact.tree.key), folder })
+      this.#deps.log('REBUILD_DIFFERS', { core: toHex(artifact.tree.key), folder })
       return 'differs'
     }
-    await this.#makeWhole(pack)
+    await this.#storeComplete(pack)
     return 'rebuilt'
   }
 
-  /** The blocks of a core that is whole here; `INCOMPLETE` where one is missing. */
+  /** Yields the stored blocks of a core. Throws `INCOMPLETE` if one is missing. */
   blocks(ref: CoreRef): AsyncIterable<Bytes> {
     return storedBlocks(this.#cores, ref)
   }
 
-  /** Peers, each once, that hold the core whole; the first call starts to look. */
+  /** Number of distinct peers with a complete copy. The first call starts watching. */
   holders(ref: Pick<CoreRef, 'key' | 'blocks'>): number {
     return this.#presence.holders(ref)
   }
@@ -200,43 +198,43 @@ export class TreeCores {
     })
   }
 
-  async #carries(core: CoreRef): Promise<boolean> {
+  async #shouldSeed(core: CoreRef): Promise<boolean> {
     const { seed, ticket, bytesMax } = this.#seeding
     if (!makesWhole(seed, ticket, core)) return false
     if (bytesMax === Infinity) return true
     const stored = await this.#cores.storedBytes()
     if (stored + core.bytes <= bytesMax) return true
-    this.#ports.log('seed-quota', { core: toHex(core.key), stored, need: core.bytes, bytesMax })
+    this.#deps.log('seed-quota', { core: toHex(core.key), stored, need: core.bytes, bytesMax })
     return false
   }
 
-  async #makeWhole(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
+  async #storeComplete(pack: Pick<Pack, 'core' | 'blocks'>): Promise<void> {
     if (await this.isWhole(pack.core)) return
-    await checkRoom(this.#ports.disk, this.#folder, pack.core.bytes)
+    await checkRoom(this.#deps.disk, this.#folder, pack.core.bytes)
     const wasWatched = this.#presence.isWatched(pack.core.key)
     await this.#presence.leave(pack.core.key)
     await atDoor('delete a sparse core', async () => await this.#cores.erase(pack.core.key))
-    await buildCore(this.#build, pack.core, pack.blocks())
+    await buildCore(this.#builderDeps, pack.core, pack.blocks())
     if (wasWatched) this.#presence.watch(pack.core.key)
     await this.#announce(pack.core.key)
   }
 
-  async #fetchNow(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
-    const { clock, disk, log, work, lgwinMax } = this.#ports
-    const gauge = new Gauge(clock, options.onProgress)
+  async #downloadTree(artifact: Artifact, options: FetchTreeOptions): Promise<void> {
+    const { clock, disk, log, work, lgwinMax } = this.#deps
+    const progress = new Gauge(clock, options.onProgress)
     const sessions = new Map<string, { readonly ref: CoreRef; readonly fetch: Promise<Fetch> }>()
     const open = async (ref: CoreRef): Promise<Fetch> => {
       const name = toHex(ref.key)
-      const found = sessions.get(name) ?? { ref, fetch: this.#fetches.open(ref, gauge, options) }
-      sessions.set(name, found)
-      return await found.fetch
+      const entry = sessions.get(name) ?? { ref, fetch: this.#downloads.open(ref, progress, options) }
+      sessions.set(name, entry)
+      return await entry.fetch
     }
     const space = new Space({ clock, disk }, { artifact, into: options.into, store: this.#folder })
     await space.check()
     const isAlone = (): boolean => this.#streams().length === 0
-    const failures = this.#failuresOf(artifact)
-    const ways = new Ways(
-      { disk, log, work, gauge, failures, open, isAlone },
+    const failures = this.#failuresFor(artifact)
+    const downloader = new Ways(
+      { disk, log, work, gauge: progress, failures, open, isAlone },
       {
         artifact,
         into: options.into,
@@ -247,29 +245,29 @@ export class TreeCores {
         signal: options.signal
       }
     )
-    space.watch((error) => this.#fetches.end(error))
+    space.watch((error) => this.#downloads.end(error))
     let route: string | null = null
     try {
-      route = await ways.go()
-      log('fetched', { core: toHex(artifact.tree.key), route, bytes: gauge.bytes })
+      route = await downloader.go()
+      log('fetched', { core: toHex(artifact.tree.key), route, bytes: progress.bytes })
     } finally {
       space.close()
-      for (const { ref, fetch } of sessions.values()) await this.#endFetch(ref, fetch, route)
+      for (const { ref, fetch } of sessions.values()) await this.#finishDownload(ref, fetch, route)
     }
   }
 
-  async #endFetch(ref: CoreRef, opening: Promise<Fetch>, route: string | null): Promise<void> {
-    await this.#fetches.close(await opening)
+  async #finishDownload(ref: CoreRef, opening: Promise<Fetch>, route: string | null): Promise<void> {
+    await this.#downloads.close(await opening)
     if (await this.#cores.isWhole(ref.key, ref.blocks)) await this.#announce(ref.key)
-    // A channel that was refused is not opened again while the core stays in memory.
+    // Unload after a failure: a refused channel is not retried while the core is in memory.
     else if (route === null && !this.#presence.has(ref.key)) await this.#cores.unload(ref.key)
   }
 
-  #failuresOf({ tree }: Artifact): Failures {
+  #failuresFor({ tree }: Artifact): Failures {
     const name = toHex(tree.key)
-    const found = this.#failures.get(name) ?? { wrong: new Set<string>(), lostBytes: 0 }
-    this.#failures.set(name, found)
-    return found
+    const entry = this.#failures.get(name) ?? { wrong: new Set<string>(), lostBytes: 0 }
+    this.#failures.set(name, entry)
+    return entry
   }
 
   async #announce(key: Bytes): Promise<void> {
@@ -277,11 +275,11 @@ export class TreeCores {
   }
 }
 
-/** What was ended from outside says so, whatever broke first of what it was doing. */
-async function unlessEnded(signal: AbortSignal | undefined, deed: () => Promise<void>) {
+/** If the signal is aborted, throws its reason instead of any error that the abort caused. */
+async function withAbortReason(signal: AbortSignal | undefined, task: () => Promise<void>) {
   try {
     signal?.throwIfAborted()
-    await deed()
+    await task()
   } catch (error) {
     signal?.throwIfAborted()
     throw error

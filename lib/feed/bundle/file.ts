@@ -1,74 +1,74 @@
+/** Buffered sequential file access with a running hash, for bundles and mirrors. */
 import { assert } from '../../base/assert.ts'
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { Hasher } from '../../trust/hash.ts'
 
-/** So much of a file is in memory at a time. */
-const windowBytes = 1024 * 1024
+const bufferBytes = 1024 * 1024
 
-/** A file read front to back through a window; what passes is hashed. */
+/** Reads a file sequentially and hashes the bytes read. */
 export class FileReader {
   readonly #disk: Disk
   readonly #path: string
   readonly #size: number
   #hasher: Hasher | null = new Hasher()
-  #at: number
-  #window: Bytes = new Uint8Array()
+  #offset: number
+  #buffer: Bytes = new Uint8Array()
 
-  /** `size` is that of the whole file, `at` where reading begins. */
+  /** `size` is the size of the file and `at` the starting offset. */
   constructor(disk: Disk, path: string, { size, at = 0 }: { size: number; at?: number }) {
     this.#disk = disk
     this.#path = path
     this.#size = size
-    this.#at = at
+    this.#offset = at
   }
 
   get at(): number {
-    return this.#at
+    return this.#offset
   }
 
   get left(): number {
-    return this.#size - this.#at
+    return this.#size - this.#offset
   }
 
-  /** The next bytes, as an own copy; `count` was bounded by the caller. Throws `INCOMPLETE`. */
+  /** Returns a copy of the next bytes. The caller must bound `count`. Throws `INCOMPLETE`. */
   async take(count: number): Promise<Bytes> {
-    assert(count <= windowBytes, 'no more is asked for than a window holds')
-    if (count > this.left) throw this.#short()
-    if (this.#window.byteLength < count) await this.#fill()
-    if (this.#window.byteLength < count) throw this.#short()
-    const bytes = this.#window.slice(0, count)
-    this.#window = this.#window.subarray(count)
-    this.#at += count
+    assert(count <= bufferBytes, 'a read fits in the buffer')
+    if (count > this.left) throw this.#truncatedError()
+    if (this.#buffer.byteLength < count) await this.#fill()
+    if (this.#buffer.byteLength < count) throw this.#truncatedError()
+    const bytes = this.#buffer.slice(0, count)
+    this.#buffer = this.#buffer.subarray(count)
+    this.#offset += count
     this.#hasher?.update(bytes)
     return bytes
   }
 
-  /** BLAKE2b-256 of everything taken so far, once; what is taken afterwards is not hashed. */
+  /** BLAKE2b-256 of the bytes read so far. Call once; later reads are not hashed. */
   sum(): Bytes {
     const hasher = this.#hasher
-    assert(hasher !== null, 'a file has one hash')
+    assert(hasher !== null, 'the digest is taken only once')
     this.#hasher = null
     return hasher.final()
   }
 
   async #fill(): Promise<void> {
-    const size = Math.min(windowBytes, this.left)
-    this.#window = await this.#disk.readAt(this.#path, this.#at, size)
+    const size = Math.min(bufferBytes, this.left)
+    this.#buffer = await this.#disk.readAt(this.#path, this.#offset, size)
   }
 
-  #short(): OtaError {
+  #truncatedError(): OtaError {
     return new OtaError('INCOMPLETE', `"${this.#path}" ends early, at byte ${this.#size}`, {
-      hint: 'copy it again, or have it exported again',
+      hint: 'copy it again, or export it again',
       facts: { path: this.#path, size: this.#size }
     })
   }
 }
 
 /**
- * Writes a file front to back, in large pieces: it gets its name when all of it is there. Where
- * `fill` throws nothing is left of it, and a file of that name stays as it was.
+ * Writes to a temporary file and renames it to `path` when complete. If `fill` throws, the
+ * temporary file is removed and any existing file is untouched.
  */
 export async function writeWhole(
   disk: Disk,
@@ -90,58 +90,58 @@ export class FileWriter {
   readonly #path: string
   readonly #hasher = new Hasher()
   #parts: Bytes[] = []
-  #held = 0
-  #isMade = false
+  #bufferedBytes = 0
+  #isCreated = false
 
   constructor(disk: Disk, path: string) {
     this.#disk = disk
     this.#path = path
   }
 
-  get #work(): string {
+  get #tempPath(): string {
     return `${this.#path}.part`
   }
 
   async write(bytes: Bytes): Promise<void> {
     this.#hasher.update(bytes)
-    await this.#keep(bytes)
+    await this.#enqueue(bytes)
   }
 
-  /** Ends the file with the hash of all that was written. */
+  /** Appends the hash of everything written. */
   async sign(): Promise<void> {
-    await this.#keep(this.#hasher.final())
+    await this.#enqueue(this.#hasher.final())
   }
 
-  /** The file gets its name. */
+  /** Flushes the file and renames it into place. */
   async finish(): Promise<void> {
     await this.#flush()
-    await this.#disk.rename(this.#work, this.#path)
-    await this.#disk.syncFolder(folderOf(this.#path))
+    await this.#disk.rename(this.#tempPath, this.#path)
+    await this.#disk.syncFolder(parentFolder(this.#path))
   }
 
   async abandon(): Promise<void> {
-    if (this.#isMade) await this.#disk.remove(this.#work)
+    if (this.#isCreated) await this.#disk.remove(this.#tempPath)
   }
 
-  async #keep(bytes: Bytes): Promise<void> {
+  async #enqueue(bytes: Bytes): Promise<void> {
     this.#parts.push(bytes)
-    this.#held += bytes.byteLength
-    if (this.#held >= 4 * windowBytes) await this.#flush()
+    this.#bufferedBytes += bytes.byteLength
+    if (this.#bufferedBytes >= 4 * bufferBytes) await this.#flush()
   }
 
   async #flush(): Promise<void> {
     const bytes = concat(this.#parts)
-    if (!this.#isMade) {
-      // What an interrupted run left of it.
-      await this.#disk.remove(this.#work)
-      this.#isMade = true
-      await this.#disk.create(this.#work, bytes, 0o644)
-    } else if (bytes.byteLength > 0) await this.#disk.append(this.#work, bytes)
+    if (!this.#isCreated) {
+      // Remove the leftover of an interrupted run.
+      await this.#disk.remove(this.#tempPath)
+      this.#isCreated = true
+      await this.#disk.create(this.#tempPath, bytes, 0o644)
+    } else if (bytes.byteLength > 0) await this.#disk.append(this.#tempPath, bytes)
     this.#parts = []
-    this.#held = 0
+    this.#bufferedBytes = 0
   }
 }
 
-function folderOf(path: string): string {
+function parentFolder(path: string): string {
   return path.slice(0, Math.max(1, path.lastIndexOf('/')))
 }

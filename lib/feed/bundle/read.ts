@@ -1,3 +1,4 @@
+/** Reads a bundle: a single file of statements, evidence and cores for offline transfer. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { coreBlockBytesMax, offlinePapersBytesMax } from '../../base/limits.ts'
@@ -21,19 +22,19 @@ import { toShortName } from '../../trust/names.ts'
 import { FileReader } from './file.ts'
 import type { Carried } from './write.ts'
 
-const again = 'copy it again, or have it exported again'
+const retryHint = 'copy it again, or export it again'
 
-/** A file that was read to its end once, and is what it says it is. */
+/** A bundle whose integrity has been verified. */
 export interface Bundle {
   readonly network: Bytes
   /** In order: trusts by version, other statements, evidence. */
   readonly papers: readonly Paper[]
-  /** Their blocks are read from the file again, and have to be judged again by who takes them. */
+  /** Blocks are reread from the file, so the consumer must verify them again. */
   readonly cores: readonly Carried[]
 }
 
 export interface ReadBundleOptions {
-  /** The network of who reads it; null: any. */
+  /** The expected network, or null to accept any. */
   readonly network: Bytes | null
   readonly signal?: AbortSignal
   /** Bytes of the file read so far. */
@@ -41,125 +42,128 @@ export interface ReadBundleOptions {
 }
 
 /**
- * Reads a bundle whole, with a window of it in memory, and writes nothing. What it says of itself
- * is held against it: every length before anything is allocated (`LENGTH_EXCEEDED`), the number of
- * bytes that follow (`INCOMPLETE`, `LENGTH_EXCEEDED`), each core by its key and all of it by its
- * hash (`HASH_MISMATCH`), its order and forms (`NOT_CANONICAL`), and its network (`WRONG_NETWORK`).
- * Whether a statement holds is for the authority to say, as if a peer had brought it.
+ * Streams through a bundle and verifies it, writing nothing. Checks:
+ * - each length, before allocating (`LENGTH_EXCEEDED`)
+ * - the file size (`INCOMPLETE`, `LENGTH_EXCEEDED`)
+ * - each core key and the file checksum (`HASH_MISMATCH`)
+ * - ordering and encoding (`NOT_CANONICAL`)
+ * - the network (`WRONG_NETWORK`)
+ *
+ * The authority validates the statements later, as it does those from peers.
  */
 export async function readBundle(
   disk: Disk,
   path: string,
   options: ReadBundleOptions
 ): Promise<Bundle> {
-  const found = await disk.stat(path)
-  if (found?.type !== 'file') throw new OtaError('USAGE', `there is no file "${path}"`)
-  const file = new FileReader(disk, path, { size: found.size })
+  const stat = await disk.stat(path)
+  if (stat?.type !== 'file') throw new OtaError('USAGE', `there is no file "${path}"`)
+  const file = new FileReader(disk, path, { size: stat.size })
   const head = await readHead(file, path)
   checkNetwork(head, options.network)
-  const papers = await readPapers(file, head)
+  const records = await readRecords(file, head)
   checkLength(file, path, head)
   const starts: number[] = []
   for (const core of head.cores) {
     starts.push(file.at)
     const hasher = new CoreHasher()
-    for await (const block of blocksOf(file, core)) {
+    for await (const block of readBlocks(file, core)) {
       options.signal?.throwIfAborted()
       hasher.push(block)
       options.onBytes?.(file.at)
     }
-    if (!equal(hasher.core().key, core.key)) throw damaged(path, 'the blocks of a core differ')
+    if (!equal(hasher.core().key, core.key)) throw corruptError(path, 'the blocks of a core differ')
   }
-  const sum = file.sum()
-  if (!equal(sum, await file.take(bundleSumBytes))) throw damaged(path, 'its hash differs')
-  const cores = head.cores.map((core, at) => ({
+  const checksum = file.sum()
+  if (!equal(checksum, await file.take(bundleSumBytes))) throw corruptError(path, 'its hash differs')
+  const cores = head.cores.map((core, index) => ({
     core,
     blocks: () =>
-      blocksOf(new FileReader(disk, path, { size: found.size, at: starts[at] ?? 0 }), core)
+      readBlocks(new FileReader(disk, path, { size: stat.size, at: starts[index] ?? 0 }), core)
   }))
-  return { network: head.network, papers, cores }
+  return { network: head.network, papers: records, cores }
 }
 
-function damaged(path: string, how: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `"${path}" is not what was exported: ${how}`, {
-    hint: again
+function corruptError(path: string, detail: string): OtaError {
+  return new OtaError('HASH_MISMATCH', `"${path}" is corrupt: ${detail}`, {
+    hint: retryHint
   })
 }
 
 async function readHead(file: FileReader, path: string): Promise<BundleHead> {
-  const isLong = file.left >= bundleTag.byteLength
-  if (!isLong || !equal(await file.take(bundleTag.byteLength), bundleTag)) {
-    throw new OtaError('NOT_CANONICAL', `"${path}" is no bundle`, {
+  const fitsTag = file.left >= bundleTag.byteLength
+  if (!fitsTag || !equal(await file.take(bundleTag.byteLength), bundleTag)) {
+    throw new OtaError('NOT_CANONICAL', `"${path}" is not a bundle`, {
       hint: 'a bundle is written by: ota-publish export -o FILE, or ota-node export -o FILE'
     })
   }
-  return decodeBundleHead(await takeFrame(file, 'head'))
+  return decodeBundleHead(await readFrame(file, 'head'))
 }
 
-/** S8: what belongs to another network is refused before anything of it is judged. */
-export function checkNetwork({ network }: Pick<BundleHead, 'network'>, own: Bytes | null): void {
-  if (own === null || equal(network, own)) return
-  const [theirs, mine] = [toShortName(network), toShortName(own)]
-  throw new OtaError('WRONG_NETWORK', `what was exported is of network ${theirs}, not of ${mine}`, {
-    hint: 'give the --home of that network, or what was exported for this one'
+/** Rejects an export from another network before its content is examined (S8). */
+export function checkNetwork({ network }: Pick<BundleHead, 'network'>, expected: Bytes | null): void {
+  if (expected === null || equal(network, expected)) return
+  const [actualName, expectedName] = [toShortName(network), toShortName(expected)]
+  throw new OtaError('WRONG_NETWORK', `the export belongs to network ${actualName}, not ${expectedName}`, {
+    hint: 'use the --home of that network, or an export of this one'
   })
 }
 
-async function readPapers(file: FileReader, { papers: count }: BundleHead): Promise<Paper[]> {
-  const papers: Paper[] = []
+async function readRecords(file: FileReader, { papers: count }: BundleHead): Promise<Paper[]> {
+  const records: Paper[] = []
   let bytes = 0
-  for (let at = 0; at < count; at++) {
-    const paper = readPaper(await takeFrame(file, 'paper'))
-    bytes += paper.bytes.byteLength
-    if (bytes > offlinePapersBytesMax) throw tooLong('its statements', bytes, offlinePapersBytesMax)
-    const before = papers.at(-1)
-    if (before !== undefined && comparePapers(before, paper) >= 0) {
-      throw new OtaError('NOT_CANONICAL', `paper ${at + 1} of the bundle is not in its place`)
+  for (let index = 0; index < count; index++) {
+    const record = readPaper(await readFrame(file, 'paper'))
+    bytes += record.bytes.byteLength
+    if (bytes > offlinePapersBytesMax) throw tooLong('the statement list', bytes, offlinePapersBytesMax)
+    const previous = records.at(-1)
+    if (previous !== undefined && comparePapers(previous, record) >= 0) {
+      throw new OtaError('NOT_CANONICAL', `record ${index + 1} of the bundle is out of order`)
     }
-    papers.push(paper)
+    records.push(record)
   }
-  return papers
+  return records
 }
 
-/** All that follows has its length from the head: neither less of it nor more may be there. */
+/** The rest of the file must have exactly the length that the header implies. */
 function checkLength(file: FileReader, path: string, { cores }: BundleHead): void {
-  const need = cores.reduce((sum, { blocks, bytes }) => sum + blocks * frameHeadBytes + bytes, 0)
+  const need = cores.reduce((total, { blocks, bytes }) => total + blocks * frameHeadBytes + bytes, 0)
   const have = file.left - bundleSumBytes
   if (have === need) return
   const facts = { path, have, need }
   if (have > need) {
-    const text = `"${path}" goes on for ${have - need} bytes behind its end`
-    throw new OtaError('LENGTH_EXCEEDED', text, { facts })
+    const message = `"${path}" has ${have - need} trailing bytes`
+    throw new OtaError('LENGTH_EXCEEDED', message, { facts })
   }
   throw new OtaError(
     'INCOMPLETE',
-    `"${path}" was cut short: ${formatSize(need - have)} of it are missing`,
+    `"${path}" is truncated: ${formatSize(need - have)} missing`,
     {
-      hint: again,
+      hint: retryHint,
       facts
     }
   )
 }
 
-async function takeFrame(file: FileReader, part: 'head' | 'paper'): Promise<Bytes> {
+async function readFrame(file: FileReader, part: 'head' | 'paper'): Promise<Bytes> {
   const size = decodeFrameHead(await file.take(frameHeadBytes))
   if (size > frameBytesMaxOf[part]) throw tooLong(`a ${part}`, size, frameBytesMaxOf[part])
   return await file.take(size)
 }
 
-/** Exactly the blocks and bytes that the core has. */
-async function* blocksOf(file: FileReader, { blocks, bytes }: CoreRef): AsyncGenerator<Bytes> {
-  let left = bytes
-  for (let at = 0; at < blocks; at++) {
+/** Reads the blocks of one core, within its declared size. */
+async function* readBlocks(file: FileReader, { blocks, bytes }: CoreRef): AsyncGenerator<Bytes> {
+  let remaining = bytes
+  for (let index = 0; index < blocks; index++) {
     const size = decodeFrameHead(await file.take(frameHeadBytes))
-    const max = Math.min(left, coreBlockBytesMax)
+    const max = Math.min(remaining, coreBlockBytesMax)
     if (size > max) throw tooLong('a block', size, max)
-    left -= size
+    remaining -= size
     yield await file.take(size)
   }
 }
 
-function tooLong(what: string, size: number, max: number): OtaError {
-  const text = `${what} of the bundle says it has ${size} bytes, at most ${max} are there`
-  return new OtaError('LENGTH_EXCEEDED', text, { facts: { size, max } })
+function tooLong(label: string, size: number, max: number): OtaError {
+  const message = `${label} of the bundle declares ${size} bytes; the limit is ${max}`
+  return new OtaError('LENGTH_EXCEEDED', message, { facts: { size, max } })
 }

@@ -4,16 +4,16 @@ import type { CoreRef } from '../../records/authority/release.ts'
 import type { Cores } from '../cores.ts'
 import { atDoor } from '../failure.ts'
 
-/** The blocks of a core in this store, one in memory at a time; nobody is asked for any. */
+/** Yields the locally stored blocks of a core one at a time. Never contacts peers. */
 export async function* storedBlocks(cores: Cores, ref: CoreRef): AsyncGenerator<Bytes> {
-  if (!(await cores.isStored(ref.key))) throw missing(ref, 0)
+  if (!(await cores.isStored(ref.key))) throw missingBlockError(ref, 0)
   const core = await cores.open(ref.key)
   try {
     for (let index = 0; index < ref.blocks; index += 1) {
       const block = await atDoor('read a block', async () => {
         return index < core.length ? await core.get(index, { wait: false }) : null
       })
-      if (block === null) throw missing(ref, index)
+      if (block === null) throw missingBlockError(ref, index)
       yield block
     }
   } finally {
@@ -21,7 +21,7 @@ export async function* storedBlocks(cores: Cores, ref: CoreRef): AsyncGenerator<
   }
 }
 
-function missing({ key, blocks }: CoreRef, index: number): OtaError {
-  const text = `block ${index} of ${blocks} of a core is not stored here`
-  return new OtaError('INCOMPLETE', text, { facts: { core: toHex(key), index } })
+function missingBlockError({ key, blocks }: CoreRef, index: number): OtaError {
+  const message = `block ${index} of ${blocks} of a core is not stored here`
+  return new OtaError('INCOMPLETE', message, { facts: { core: toHex(key), index } })
 }

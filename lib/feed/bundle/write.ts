@@ -1,3 +1,4 @@
+/** Writes a bundle: a single file of statements, evidence and cores for offline transfer. */
 import { compare, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { offlinePapersBytesMax } from '../../base/limits.ts'
@@ -14,7 +15,7 @@ import {
 } from '../../records/bundle.ts'
 import { writeWhole, type FileWriter } from './file.ts'
 
-/** A core that goes into a file, from wherever its blocks are. */
+/** A core and a source for its blocks. */
 export interface Carried {
   readonly core: CoreRef
   blocks(): AsyncIterable<Bytes>
@@ -22,7 +23,7 @@ export interface Carried {
 
 export interface BundleParts {
   readonly network: Bytes
-  /** Statements and evidence, in any order; what is there twice is written once. */
+  /** Statements and evidence in any order. Duplicates are written once. */
   readonly papers: readonly Bytes[]
   readonly cores: readonly Carried[]
   readonly signal?: AbortSignal
@@ -31,28 +32,28 @@ export interface BundleParts {
 }
 
 /**
- * Writes everything into one file, whole or not at all, a few MiB in memory at a time. Throws
- * `HASH_MISMATCH` for blocks that are not those of their core, `OVER_LIMIT` for more than one file
- * has, what the disk throws, and the reason of the signal.
+ * Writes the bundle atomically, buffering a few MiB at a time. Throws `HASH_MISMATCH` if blocks do
+ * not match their core, `OVER_LIMIT` if the format's limits are exceeded, disk errors, or the abort
+ * reason.
  */
-export async function writeBundle(disk: Disk, path: string, parts: BundleParts): Promise<void> {
-  const papers = sortedPapers(parts.papers)
-  const cores = sortedCores(parts.cores)
+export async function writeBundle(disk: Disk, path: string, contents: BundleParts): Promise<void> {
+  const records = sortRecords(contents.papers)
+  const cores = sortCores(contents.cores)
   const head = encodeBundleHead({
-    network: parts.network,
-    papers: papers.length,
+    network: contents.network,
+    papers: records.length,
     cores: cores.map(({ core }) => core)
   })
   await writeWhole(disk, path, async (file) => {
     await file.write(bundleTag)
-    for (const bytes of [head, ...papers.map((paper) => paper.bytes)]) await writeFrame(file, bytes)
+    for (const bytes of [head, ...records.map((record) => record.bytes)]) await writeFrame(file, bytes)
     let written = 0
-    for (const carried of cores) {
-      for await (const block of sameBlocks(carried)) {
-        parts.signal?.throwIfAborted()
+    for (const source of cores) {
+      for await (const block of verifiedBlocks(source)) {
+        contents.signal?.throwIfAborted()
         await writeFrame(file, block)
         written += block.byteLength
-        parts.onBytes?.(written)
+        contents.onBytes?.(written)
       }
     }
     await file.sign()
@@ -64,48 +65,48 @@ async function writeFrame(file: FileWriter, bytes: Bytes): Promise<void> {
   await file.write(bytes)
 }
 
-/** Papers as a file has them: in order, each once. Throws `OVER_LIMIT` for too many bytes. */
-function sortedPapers(all: readonly Bytes[]): readonly Paper[] {
-  const papers = all.map(readPaper).toSorted(comparePapers)
-  const bytes = papers.reduce((sum, paper) => sum + paper.bytes.byteLength, 0)
+/** Sorts and deduplicates records. Throws `OVER_LIMIT` if they are too large in total. */
+function sortRecords(all: readonly Bytes[]): readonly Paper[] {
+  const records = all.map(readPaper).toSorted(comparePapers)
+  const bytes = records.reduce((sum, record) => sum + record.bytes.byteLength, 0)
   if (bytes > offlinePapersBytesMax) {
-    const most = offlinePapersBytesMax
-    const text = `a file carries at most ${most} bytes of statements, have ${bytes}`
-    throw new OtaError('OVER_LIMIT', text)
+    const max = offlinePapersBytesMax
+    const message = `a bundle can contain at most ${max} bytes of statements, got ${bytes}`
+    throw new OtaError('OVER_LIMIT', message)
   }
-  return papers.filter((paper, at) => {
-    const before = papers[at - 1]
-    return before === undefined || comparePapers(before, paper) < 0
+  return records.filter((record, index) => {
+    const previous = records[index - 1]
+    return previous === undefined || comparePapers(previous, record) < 0
   })
 }
 
-function sortedCores(all: readonly Carried[]): readonly Carried[] {
+function sortCores(all: readonly Carried[]): readonly Carried[] {
   const sorted = all.toSorted((a, b) => compare(a.core.key, b.core.key))
-  return sorted.filter(({ core }, at) => !isKey(sorted[at - 1]?.core, core.key))
+  return sorted.filter(({ core }, index) => !hasKey(sorted[index - 1]?.core, core.key))
 }
 
-function isKey(core: CoreRef | undefined, key: Bytes): boolean {
+function hasKey(core: CoreRef | undefined, key: Bytes): boolean {
   return core !== undefined && equal(core.key, key)
 }
 
-/** The blocks of a core as they pass; throws `HASH_MISMATCH` behind the last if they are others. */
-async function* sameBlocks(carried: Carried): AsyncGenerator<Bytes> {
-  const { core } = carried
+/** Yields the blocks of a core, then throws `HASH_MISMATCH` if they did not match its key. */
+async function* verifiedBlocks(source: Carried): AsyncGenerator<Bytes> {
+  const { core } = source
   const hasher = new CoreHasher()
   let count = 0
-  for await (const block of carried.blocks()) {
+  for await (const block of source.blocks()) {
     hasher.push(block)
     count += 1
     yield block
   }
-  const found = count === 0 ? null : hasher.core()
-  if (found !== null && equal(found.key, core.key) && found.bytes === core.bytes) return
+  const actual = count === 0 ? null : hasher.core()
+  if (actual !== null && equal(actual.key, core.key) && actual.bytes === core.bytes) return
   throw otherCore(core)
 }
 
 export function otherCore(core: CoreRef): OtaError {
   const facts = { core: toHex(core.key), blocks: core.blocks, bytes: core.bytes }
-  return new OtaError('HASH_MISMATCH', 'the blocks are not those of the core they stand for', {
+  return new OtaError('HASH_MISMATCH', 'the blocks do not match the core key', {
     facts
   })
 }

@@ -12,40 +12,40 @@ import { toName } from '../../trust/names.ts'
 import type { Coming, Door } from './door.ts'
 import { CoreTree } from './tree.ts'
 
-/** Largest run of blocks asked for at once. */
+/** Maximum size of one range request for blocks. */
 export const runBytesMax = 4 * 1024 * 1024
 
-/** Files of one mirror, each read no further than it may be long; nothing of them is believed. */
+/** Reads the files of one mirror. Content is untrusted, and every read has a size limit. */
 export class Mirror {
   readonly name: string
-  readonly #door: Door
+  readonly #transport: Door
 
-  /** `name` is its address, for people. */
-  constructor(name: string, door: Door) {
+  /** `name` is the address shown to users. */
+  constructor(name: string, transport: Door) {
     this.name = name
-    this.#door = door
+    this.#transport = transport
   }
 
-  /** Throws `NOT_CANONICAL`, `OVER_LIMIT`, `LENGTH_EXCEEDED`, and what the door throws. */
+  /** Throws `NOT_CANONICAL`, `OVER_LIMIT`, `LENGTH_EXCEEDED` or a transport error. */
   async index(): Promise<MirrorIndex | null> {
-    const bytes = await this.#whole('index', mirrorIndexBytesMax)
+    const bytes = await this.#readFile('index', mirrorIndexBytesMax)
     return bytes === null ? null : decodeMirrorIndex(bytes)
   }
 
   async statement(id: Bytes): Promise<Bytes | null> {
-    return await this.#whole(`statements/${toName(id)}`, statementBytesMax)
+    return await this.#readFile(`statements/${toName(id)}`, statementBytesMax)
   }
 
   async evidence(id: Bytes): Promise<Bytes | null> {
-    return await this.#whole(`evidence/${toName(id)}`, evidenceBytesMax)
+    return await this.#readFile(`evidence/${toName(id)}`, evidenceBytesMax)
   }
 
-  /** The hashes of a core; throws `HASH_MISMATCH` and `LENGTH_EXCEEDED` for those of another. */
+  /** Reads a core's Merkle tree. Throws `HASH_MISMATCH` or `LENGTH_EXCEEDED` on a mismatch. */
   async tree(core: CoreRef): Promise<CoreTree | null> {
     const size = coreTableBytes(core.blocks)
-    const coming = await this.#door.open(coreFile(core), 0, size)
-    if (coming === null) return null
-    const reader = new Reader(coming)
+    const stream = await this.#transport.open(coreFile(core), 0, size)
+    if (stream === null) return null
+    const reader = new ExactReader(stream)
     try {
       return new CoreTree(core, await reader.take(size))
     } finally {
@@ -54,21 +54,21 @@ export class Mirror {
   }
 
   /**
-   * Blocks `first` to `last` of a core, each judged by its hash. Throws `HASH_MISMATCH` at one that
-   * is another; those before it are good. A server without ranges sends all that lies before.
+   * Yields the verified blocks `first` to `last`, throwing `HASH_MISMATCH` at the first bad one. If
+   * the server ignores ranges, the leading bytes are skipped.
    */
   async *blocks(tree: CoreTree, first: number, last: number): AsyncGenerator<[number, Bytes]> {
     const end = tree.place(last)
     const start = tree.place(first).start
-    const coming = await this.#door.open(coreFile(tree.core), start, end.start + end.size)
-    if (coming === null) return
-    const reader = new Reader(coming)
+    const stream = await this.#transport.open(coreFile(tree.core), start, end.start + end.size)
+    if (stream === null) return
+    const reader = new ExactReader(stream)
     try {
-      await reader.skip(start - coming.from)
+      await reader.skip(start - stream.from)
       for (let index = first; index <= last; index++) {
         const block = await reader.take(tree.place(index).size)
         if (!tree.holds(index, block)) {
-          throw new OtaError('HASH_MISMATCH', `it gave a block that is not of the signed core`)
+          throw new OtaError('HASH_MISMATCH', 'a block does not match the signed core')
         }
         yield [index, block]
       }
@@ -77,16 +77,16 @@ export class Mirror {
     }
   }
 
-  async #whole(name: string, max: number): Promise<Bytes | null> {
-    const coming = await this.#door.open(name, 0, max + 1)
-    if (coming === null) return null
+  async #readFile(name: string, max: number): Promise<Bytes | null> {
+    const stream = await this.#transport.open(name, 0, max + 1)
+    if (stream === null) return null
     const parts: Bytes[] = []
     let size = 0
-    for await (const piece of coming.pieces) {
+    for await (const piece of stream.pieces) {
       size += piece.byteLength
       if (size > max) {
-        const text = `"${name}" has more than ${max} bytes`
-        throw new OtaError('LENGTH_EXCEEDED', text)
+        const message = `"${name}" has more than ${max} bytes`
+        throw new OtaError('LENGTH_EXCEEDED', message)
       }
       parts.push(piece)
     }
@@ -98,8 +98,8 @@ function coreFile({ key }: CoreRef): string {
   return `cores/${toName(key)}`
 }
 
-/** Pieces of whatever size as the parts that are needed; what comes behind them is not read. */
-class Reader {
+/** Reads exact byte counts from a stream, consuming no more of it than needed. */
+class ExactReader {
   readonly #pieces: AsyncIterator<Bytes>
   #rest: Bytes = new Uint8Array()
 
@@ -107,26 +107,26 @@ class Reader {
     this.#pieces = pieces[Symbol.asyncIterator]()
   }
 
-  /** Exactly so many bytes, as an own copy. Throws `INCOMPLETE` where they end before. */
+  /** Returns a copy of the next `count` bytes. Throws `INCOMPLETE` if the stream ends first. */
   async take(count: number): Promise<Bytes> {
     const bytes = new Uint8Array(count)
-    let got = 0
-    while (got < count) {
+    let filled = 0
+    while (filled < count) {
       if (this.#rest.byteLength === 0) await this.#next()
-      const part = this.#rest.subarray(0, count - got)
-      bytes.set(part, got)
-      got += part.byteLength
+      const part = this.#rest.subarray(0, count - filled)
+      bytes.set(part, filled)
+      filled += part.byteLength
       this.#rest = this.#rest.subarray(part.byteLength)
     }
     return bytes
   }
 
   async skip(count: number): Promise<void> {
-    for (let left = count; left > 0;) {
+    for (let remaining = count; remaining > 0;) {
       if (this.#rest.byteLength === 0) await this.#next()
-      const part = Math.min(left, this.#rest.byteLength)
+      const part = Math.min(remaining, this.#rest.byteLength)
       this.#rest = this.#rest.subarray(part)
-      left -= part
+      remaining -= part
     }
   }
 
@@ -136,7 +136,7 @@ class Reader {
 
   async #next(): Promise<void> {
     const { done, value } = await this.#pieces.next()
-    if (done === true) throw new OtaError('INCOMPLETE', 'a file of it ends early')
+    if (done === true) throw new OtaError('INCOMPLETE', 'a mirror file is truncated')
     this.#rest = value
   }
 }

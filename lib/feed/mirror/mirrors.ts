@@ -11,28 +11,28 @@ import { openDoor } from './door.ts'
 import { Mirror } from './mirror.ts'
 import type { CoreTree } from './tree.ts'
 
-/** How often mirrors are asked what is new; where nobody else tells, sooner. */
+/** Poll intervals. A node without peers polls more often. */
 const pollMs = 10 * MINUTE
 const pollAloneMs = MINUTE
 const firstPollMs = 2 * SECOND
-/** Files taken from one mirror at a time; the rest come with the next look. */
-const takenMost = 512
+/** Limit per mirror and poll. Remaining files are read at the next poll. */
+const maxFilesPerPoll = 512
 
-/** Who judges what a mirror brings: the authority and the evidence, as for any peer. */
+/** Validates and stores statements and evidence from mirrors, as for those from peers. */
 export interface MirrorTaker {
-  /** Ids worth asking for, of what it lists. */
+  /** Selects the listed statements to download. */
   wants(ids: readonly AuthId[]): readonly Bytes[]
-  /** Takes a statement that was asked for; false: no honest carrier would have given it. */
+  /** Receives a requested statement. Returns false if it shows that the mirror misbehaves. */
   take(bytes: Bytes, id: Bytes): Promise<boolean>
   lacks(evidence: Bytes): boolean
-  /** The same for what a single key said. */
+  /** Like `take`, for evidence. */
   hear(bytes: Bytes, id: Bytes): boolean
-  /** Whether peers tell this node what is new. */
+  /** Whether the node also gets updates from peers. */
   hasPeers(): boolean
 }
 
 export interface MirrorsOptions {
-  /** Addresses, as the operator wrote them. */
+  /** Mirror addresses, as configured. */
   readonly urls: readonly string[]
   readonly network: Bytes
 }
@@ -44,15 +44,15 @@ export interface MirrorPorts {
   readonly log: Log
 }
 
-/** A mirror as people are shown it. */
+/** The state of a mirror, for status output. */
 export interface MirrorView {
   readonly url: string
-  /** Why it is not asked now, or null. */
+  /** Why the mirror is currently skipped, or null. */
   readonly dropped: { readonly code: Code; readonly text: string; readonly untilMs: number } | null
 }
 
-/** How long a mirror is left alone after what it did; anything else, an hour. */
-const restMs: Partial<Record<Code, number>> = {
+/** How long a mirror is skipped after each kind of error. The default is one hour. */
+const cooldownMs: Partial<Record<Code, number>> = {
   NO_PEERS: MINUTE,
   TIMEOUT: 5 * MINUTE,
   INCOMPLETE: 10 * MINUTE,
@@ -61,30 +61,30 @@ const restMs: Partial<Record<Code, number>> = {
 }
 
 /**
- * The mirrors of a node's configuration: plain files that say and hold what peers do. They are
- * asked last, and trusted with nothing: statements are judged by the taker, blocks by the key of
- * their core, every length before it is read.
+ * The configured mirrors: static file servers used as a fallback for peers. Mirrors are untrusted.
+ * The consumer validates statements, blocks are verified against their core key, and every length
+ * is bounded.
  */
 export class Mirrors extends Life {
-  readonly #ports: MirrorPorts
+  readonly #deps: MirrorPorts
   readonly #mirrors: readonly Mirror[]
   readonly #network: Bytes
-  readonly #resting = new Map<Mirror, { code: Code; text: string; untilMs: number }>()
-  /** Cores that a mirror does not have, by its name; forgotten at each look at its index. */
-  readonly #lacking = new Map<Mirror, Set<string>>()
+  readonly #cooldowns = new Map<Mirror, { code: Code; text: string; untilMs: number }>()
+  /** Hex keys of the cores that each mirror lacks. Cleared when its index is reread. */
+  readonly #missingCores = new Map<Mirror, Set<string>>()
   readonly #stop = new AbortController()
-  #taker: MirrorTaker | null = null
+  #consumer: MirrorTaker | null = null
   #cancel: () => void = () => undefined
   #polling: Promise<void> = Promise.resolve()
 
-  /** Throws `CONFIG_INVALID` for an address that is none. */
-  constructor(ports: MirrorPorts, { urls, network }: MirrorsOptions) {
+  /** Throws `CONFIG_INVALID` for an invalid address. */
+  constructor(deps: MirrorPorts, { urls, network }: MirrorsOptions) {
     super()
-    this.#ports = ports
+    this.#deps = deps
     this.#network = network
     const { signal } = this.#stop
     this.#mirrors = urls.map(
-      (url) => new Mirror(withoutLogin(url), openDoor({ ...ports, signal }, url))
+      (url) => new Mirror(withoutLogin(url), openDoor({ ...deps, signal }, url))
     )
   }
 
@@ -100,26 +100,26 @@ export class Mirrors extends Life {
   }
 
   views(): readonly MirrorView[] {
-    return this.#mirrors.map((mirror) => ({ url: mirror.name, dropped: this.#restOf(mirror) }))
+    return this.#mirrors.map((mirror) => ({ url: mirror.name, dropped: this.#activeCooldown(mirror) }))
   }
 
-  /** From now on mirrors are asked what is new. */
-  follow(taker: MirrorTaker): void {
+  /** Starts polling the mirrors for statements and evidence. */
+  follow(consumer: MirrorTaker): void {
     if (this.#mirrors.length === 0) return
-    this.#taker = taker
+    this.#consumer = consumer
     this.#pollAfter(firstPollMs)
   }
 
   /** A mirror that may have this core, or null. */
   pick(core: CoreRef): Mirror | null {
     const name = toHex(core.key)
-    const found = this.#mirrors.filter(
-      (mirror) => this.#restOf(mirror) === null && this.#lacking.get(mirror)?.has(name) !== true
+    const candidates = this.#mirrors.filter(
+      (mirror) => this.#activeCooldown(mirror) === null && this.#missingCores.get(mirror)?.has(name) !== true
     )
-    return found[Math.floor(this.#ports.dice.next() * found.length)] ?? null
+    return candidates[Math.floor(this.#deps.dice.next() * candidates.length)] ?? null
   }
 
-  /** The hashes of a core as this mirror has them; null where it has not. */
+  /** Reads a core's Merkle tree from a mirror. Returns null if the mirror lacks the core. */
   async treeOf(mirror: Mirror, core: CoreRef): Promise<CoreTree | null> {
     const tree = await mirror.tree(core)
     if (tree === null) this.lacks(mirror, core)
@@ -127,85 +127,85 @@ export class Mirrors extends Life {
   }
 
   lacks(mirror: Mirror, core: CoreRef): void {
-    const lacking = this.#lacking.get(mirror) ?? new Set<string>()
-    this.#lacking.set(mirror, lacking.add(toHex(core.key)))
+    const missing = this.#missingCores.get(mirror) ?? new Set<string>()
+    this.#missingCores.set(mirror, missing.add(toHex(core.key)))
   }
 
-  /** What a mirror did wrong; it is named, and left alone for a while. */
+  /** Logs the error and puts the mirror on cooldown. */
   drop(mirror: Mirror, { code, message }: OtaError): void {
-    if (this.#stop.signal.aborted || this.#restOf(mirror) !== null) return
-    const untilMs = this.#ports.clock.steadyMs() + (restMs[code] ?? HOUR)
-    this.#resting.set(mirror, { code, text: message, untilMs })
-    this.#ports.log('mirror-dropped', { mirror: mirror.name, code, text: message })
+    if (this.#stop.signal.aborted || this.#activeCooldown(mirror) !== null) return
+    const untilMs = this.#deps.clock.steadyMs() + (cooldownMs[code] ?? HOUR)
+    this.#cooldowns.set(mirror, { code, text: message, untilMs })
+    this.#deps.log('mirror-dropped', { mirror: mirror.name, code, text: message })
   }
 
-  #restOf(mirror: Mirror): { code: Code; text: string; untilMs: number } | null {
-    const found = this.#resting.get(mirror)
-    if (found === undefined) return null
-    if (found.untilMs > this.#ports.clock.steadyMs()) return found
-    this.#resting.delete(mirror)
+  #activeCooldown(mirror: Mirror): { code: Code; text: string; untilMs: number } | null {
+    const cooldown = this.#cooldowns.get(mirror)
+    if (cooldown === undefined) return null
+    if (cooldown.untilMs > this.#deps.clock.steadyMs()) return cooldown
+    this.#cooldowns.delete(mirror)
     return null
   }
 
   #pollAfter(delayMs: number): void {
     if (this.#stop.signal.aborted) return
-    const { clock, dice } = this.#ports
-    // A fleet that starts together does not ask together.
-    const spreadMs = delayMs * (0.8 + 0.4 * dice.next())
-    this.#cancel = clock.after(spreadMs, () => {
+    const { clock, dice: random } = this.#deps
+    // Jitter keeps nodes that start together from polling together.
+    const jitteredMs = delayMs * (0.8 + 0.4 * random.next())
+    this.#cancel = clock.after(jitteredMs, () => {
       this.#polling = this.#poll().catch(inBackground)
     })
   }
 
   async #poll(): Promise<void> {
-    const taker = this.#taker
-    if (taker === null) return
+    const consumer = this.#consumer
+    if (consumer === null) return
     for (const mirror of this.#mirrors) {
       if (this.#stop.signal.aborted) return
-      if (this.#restOf(mirror) !== null) continue
+      if (this.#activeCooldown(mirror) !== null) continue
       try {
-        await this.#read(mirror, taker)
+        await this.#read(mirror, consumer)
       } catch (error) {
         if (!isOtaError(error)) throw error
         this.drop(mirror, error)
       }
     }
-    this.#pollAfter(taker.hasPeers() ? pollMs : pollAloneMs)
+    this.#pollAfter(consumer.hasPeers() ? pollMs : pollAloneMs)
   }
 
-  async #read(mirror: Mirror, taker: MirrorTaker): Promise<void> {
+  async #read(mirror: Mirror, consumer: MirrorTaker): Promise<void> {
     const index = await mirror.index()
     if (index === null) throw new OtaError('INCOMPLETE', 'it has no file "index"')
     if (!equal(index.network, this.#network)) {
       throw new OtaError('WRONG_NETWORK', 'it is a mirror of another network')
     }
-    this.#lacking.delete(mirror)
-    await this.#readStatements(mirror, index.statements, taker)
-    const missing = index.evidence.filter((id) => taker.lacks(id))
-    for (const id of missing.slice(0, takenMost)) {
+    this.#missingCores.delete(mirror)
+    await this.#readStatements(mirror, index.statements, consumer)
+    const missing = index.evidence.filter((id) => consumer.lacks(id))
+    for (const id of missing.slice(0, maxFilesPerPoll)) {
       if (this.#stop.signal.aborted) return
       const bytes = await mirror.evidence(id)
-      if (bytes !== null && !taker.hear(bytes, id)) throw lied('evidence')
+      if (bytes !== null && !consumer.hear(bytes, id)) throw invalidContentError('evidence')
     }
   }
 
-  /** What was taken may be what others were waiting for: a first trust comes alone (S16, S20). */
+  /** Re-evaluates after each statement, since a first trust unlocks the others (S16, S20). */
   async #readStatements(
     mirror: Mirror,
     listed: readonly AuthId[],
-    taker: MirrorTaker
+    consumer: MirrorTaker
   ): Promise<void> {
-    const asked = new Set<string>()
-    while (asked.size < takenMost && !this.#stop.signal.aborted) {
-      const id = taker.wants(listed).find((one) => !asked.has(toHex(one)))
+    const requested = new Set<string>()
+    while (requested.size < maxFilesPerPoll && !this.#stop.signal.aborted) {
+      const id = consumer.wants(listed).find((wanted) => !requested.has(toHex(wanted)))
       if (id === undefined) return
-      asked.add(toHex(id))
+      requested.add(toHex(id))
       const bytes = await mirror.statement(id)
-      if (bytes !== null && !(await taker.take(bytes, id))) throw lied('a statement')
+      if (bytes !== null && !(await consumer.take(bytes, id))) throw invalidContentError('a statement')
     }
   }
 }
 
-function lied(what: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `it gave ${what} that is not what it is named for`)
+function invalidContentError(kind: string): OtaError {
+  return new OtaError('HASH_MISMATCH', `it served ${kind} that is invalid or does not match its id`)
 }

@@ -10,9 +10,8 @@ import { folderDoor } from './door.ts'
 import { Mirror } from './mirror.ts'
 
 /**
- * The folder of a mirror, read whole as a bundle is: what it says of itself is held against it,
- * each block by the key of its core, and nothing is written. `USAGE` for a folder that is none,
- * `INCOMPLETE` for one that lacks what it lists, and errors as of `readBundle`.
+ * Reads and verifies a mirror folder as if it were a bundle, writing nothing. Throws `USAGE` if the
+ * folder is not a mirror, `INCOMPLETE` if a listed file is missing, and the errors of `readBundle`.
  */
 export async function readMirror(
   disk: Disk,
@@ -22,54 +21,54 @@ export async function readMirror(
   const mirror = new Mirror(folder, folderDoor(disk, folder))
   const index = await mirror.index()
   if (index === null) {
-    throw new OtaError('USAGE', `"${folder}" is no mirror: it has no file "index"`, {
+    throw new OtaError('USAGE', `"${folder}" is not a mirror: it has no file "index"`, {
       hint: 'a mirror is written by: ota-publish export --mirror DIR'
     })
   }
   checkNetwork(index, options.network)
-  const papers: Paper[] = []
+  const records: Paper[] = []
   let bytes = 0
-  const take = (found: Bytes | null, name: string): void => {
-    if (found === null) throw lacks(folder, name)
-    bytes += found.byteLength
+  const addRecord = (content: Bytes | null, name: string): void => {
+    if (content === null) throw incompleteError(folder, name)
+    bytes += content.byteLength
     if (bytes > offlinePapersBytesMax) {
-      const text = `the statements of "${folder}" have more than ${offlinePapersBytesMax} bytes`
-      throw new OtaError('LENGTH_EXCEEDED', text)
+      const message = `the statements of "${folder}" have more than ${offlinePapersBytesMax} bytes`
+      throw new OtaError('LENGTH_EXCEEDED', message)
     }
-    papers.push(readPaper(found))
+    records.push(readPaper(content))
   }
   for (const { id } of index.statements) {
     options.signal?.throwIfAborted()
-    take(await mirror.statement(id), `statements/${toName(id)}`)
+    addRecord(await mirror.statement(id), `statements/${toName(id)}`)
   }
-  for (const id of index.evidence) take(await mirror.evidence(id), `evidence/${toName(id)}`)
-  const cores = index.cores.map((core) => ({ core, blocks: () => blocksOf(mirror, core) }))
+  for (const id of index.evidence) addRecord(await mirror.evidence(id), `evidence/${toName(id)}`)
+  const cores = index.cores.map((core) => ({ core, blocks: () => readBlocks(mirror, core) }))
   for (const { core, blocks } of cores) {
     const name = `cores/${toName(core.key)}`
     try {
       for await (const _ of blocks()) options.signal?.throwIfAborted()
     } catch (error) {
-      if (isOtaError(error, 'INCOMPLETE')) throw lacks(folder, name)
+      if (isOtaError(error, 'INCOMPLETE')) throw incompleteError(folder, name)
       if (!isOtaError(error, 'HASH_MISMATCH')) throw error
-      const text = `"${name}" is not what was exported`
-      throw new OtaError('HASH_MISMATCH', text, {
-        hint: 'remove that file, then have the mirror exported again',
+      const message = `"${name}" is corrupt`
+      throw new OtaError('HASH_MISMATCH', message, {
+        hint: 'remove that file, then export the mirror again',
         cause: error
       })
     }
   }
-  return { network: index.network, papers: papers.toSorted(comparePapers), cores }
+  return { network: index.network, papers: records.toSorted(comparePapers), cores }
 }
 
-async function* blocksOf(mirror: Mirror, core: CoreRef): AsyncGenerator<Bytes> {
+async function* readBlocks(mirror: Mirror, core: CoreRef): AsyncGenerator<Bytes> {
   const tree = await mirror.tree(core)
-  if (tree === null) throw new OtaError('INCOMPLETE', 'a core is not there')
+  if (tree === null) throw new OtaError('INCOMPLETE', 'a core is missing')
   for await (const [, block] of mirror.blocks(tree, 0, core.blocks - 1)) yield block
 }
 
-const again = 'copy it again, or have it exported again'
+const retryHint = 'copy it again, or export it again'
 
-function lacks(folder: string, name: string): OtaError {
-  const text = `"${folder}" lists "${name}" and does not have all of it`
-  return new OtaError('INCOMPLETE', text, { hint: again })
+function incompleteError(folder: string, name: string): OtaError {
+  const message = `"${folder}" lists "${name}", which is missing or truncated`
+  return new OtaError('INCOMPLETE', message, { hint: retryHint })
 }

@@ -10,58 +10,56 @@ import { runBytesMax, type Mirror } from './mirror.ts'
 import type { Mirrors } from './mirrors.ts'
 import type { CoreTree } from './tree.ts'
 
-/** Peers that are at it have so long to give a block before a mirror is asked; others less. */
-const afterPeersMs = 5 * SECOND
-const afterNobodyMs = SECOND
+/** Idle time before falling back to a mirror, with and without peers that have the core. */
+const delayWithPeersMs = 5 * SECOND
+const delayWithoutPeersMs = SECOND
 
-/** Makes the relief of one core that is being fetched. */
-export type MakeRelief = (core: Hypercore, ports: ReliefPorts) => Relief
+export type MakeRelief = (core: Hypercore, events: ReliefPorts) => Relief
 
 export interface ReliefPorts {
   readonly onAlarm: ((alarm: PeerAlarm) => void) | undefined
-  /** A block came and is stored. */
+  /** A block was received and stored. */
   readonly came: (index: number, block: Bytes) => void
-  /** What came is good and cannot be kept. */
+  /** A valid block could not be stored. */
   readonly broken: (error: unknown) => void
 }
 
 /**
- * The last source of the blocks of one core: while no peer gives any, mirrors do, a run at a time.
- * What they give is proved to hypercore as a peer's would be, and stored beside it: it is not asked
- * for again, and others can have it from here.
+ * Downloads ranges of a core's blocks from mirrors while no peer delivers any. Blocks enter
+ * hypercore with a proof, like those from peers, so this node can serve them in turn.
  */
 export class Relief {
   readonly #mirrors: Mirrors
   readonly #ref: CoreRef
   readonly #core: Hypercore
-  readonly #ports: ReliefPorts
+  readonly #events: ReliefPorts
   #tree: CoreTree | null = null
   #isBusy = false
   #closed = false
 
-  constructor(mirrors: Mirrors, ref: CoreRef, core: Hypercore, ports: ReliefPorts) {
+  constructor(mirrors: Mirrors, ref: CoreRef, core: Hypercore, events: ReliefPorts) {
     this.#mirrors = mirrors
     this.#ref = ref
     this.#core = core
-    this.#ports = ports
+    this.#events = events
   }
 
-  /** A mirror is being asked. */
+  /** Whether a mirror request is in progress. */
   get isBusy(): boolean {
     return this.#isBusy
   }
 
-  /** Called at every look: what is missing, and how long no peer has given a block. */
+  /** Called periodically with the missing blocks and the time since a peer last delivered one. */
   look(
     missing: ReadonlySet<number>,
     { idleMs, hasPeers }: { readonly idleMs: number; readonly hasPeers: boolean }
   ): void {
-    const isEarly = idleMs < (hasPeers ? afterPeersMs : afterNobodyMs)
+    const isEarly = idleMs < (hasPeers ? delayWithPeersMs : delayWithoutPeersMs)
     if (this.#isBusy || this.#closed || missing.size === 0 || isEarly) return
     const mirror = this.#mirrors.pick(this.#ref)
     if (mirror === null) return
     this.#isBusy = true
-    this.#run(mirror, missing)
+    this.#downloadRange(mirror, missing)
       .catch(inBackground)
       .finally(() => (this.#isBusy = false))
   }
@@ -70,61 +68,61 @@ export class Relief {
     this.#closed = true
   }
 
-  async #run(mirror: Mirror, missing: ReadonlySet<number>): Promise<void> {
+  async #downloadRange(mirror: Mirror, missing: ReadonlySet<number>): Promise<void> {
     const mirrors = this.#mirrors
     try {
       this.#tree ??= await mirrors.treeOf(mirror, this.#ref)
       if (this.#tree === null || this.#closed) return
-      const [first, last] = runOf(this.#tree, missing)
+      const [first, last] = nextRange(this.#tree, missing)
       let count = 0
       for await (const [index, block] of mirror.blocks(this.#tree, first, last)) {
         if (this.#closed) return
         count += 1
         if (!missing.has(index)) continue
-        if (!(await this.#keep(this.#tree, index, block))) return
+        if (!(await this.#storeBlock(this.#tree, index, block))) return
       }
       if (count === 0) mirrors.lacks(mirror, this.#ref)
     } catch (error) {
       if (!isOtaError(error)) throw error
       mirrors.drop(mirror, error)
       if (error.code === 'HASH_MISMATCH') {
-        const what = 'gave bytes that are not of the signed core: not asked for now'
-        const text = `mirror ${mirror.name} ${what}`
-        this.#ports.onAlarm?.({ code: 'HASH_MISMATCH', peer: mirror.name, text })
+        const problem = 'sent data that does not match the signed core; skipping it for now'
+        const text = `mirror ${mirror.name} ${problem}`
+        this.#events.onAlarm?.({ code: 'HASH_MISMATCH', peer: mirror.name, text })
       }
     }
   }
 
-  /** Proves a block to hypercore and stores it; false if that cannot be done here. */
-  async #keep(tree: CoreTree, index: number, block: Bytes): Promise<boolean> {
+  /** Stores a block with its proof. Returns false on failure or if closed. */
+  async #storeBlock(tree: CoreTree, index: number, block: Bytes): Promise<boolean> {
     try {
       if (this.#core.length < tree.core.blocks) await this.#core.core.verify(tree.upgrade())
       if (!(await this.#core.has(index))) await this.#core.core.verify(tree.proof(index, block))
       if (this.#closed) return false
-      this.#ports.came(index, block)
+      this.#events.came(index, block)
       return true
     } catch (error) {
-      // Every hash was judged before: what fails here is this side.
-      if (!this.#closed) this.#ports.broken(translated(error, 'keep a block'))
+      // The hashes were already verified, so this is a local failure.
+      if (!this.#closed) this.#events.broken(translated(error, 'store a block'))
       return false
     }
   }
 }
 
-/** The first missing block, and those behind it as far as one request goes; holes are small. */
-function runOf(tree: CoreTree, missing: ReadonlySet<number>): readonly [number, number] {
+/** The next range to request: from the first missing block to the size limit or a large gap. */
+function nextRange(tree: CoreTree, missing: ReadonlySet<number>): readonly [number, number] {
   const sorted = [...missing].toSorted((a, b) => a - b)
   const first = sorted[0] ?? 0
   let last = first
   for (const index of sorted) {
     const { start, size } = tree.place(index)
     const end = tree.place(last)
-    const isNear = start - (end.start + end.size) <= holeBytesMax
+    const isNear = start - (end.start + end.size) <= maxGapBytes
     if (!isNear || start + size - tree.place(first).start > runBytesMax) break
     last = index
   }
   return [first, last]
 }
 
-/** Bytes that are read in vain rather than asked around. */
-const holeBytesMax = 16 * 1024
+/** Gaps up to this size are downloaded and discarded to save a request. */
+const maxGapBytes = 16 * 1024

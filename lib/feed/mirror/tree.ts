@@ -6,8 +6,8 @@ import type { CoreRef } from '../../records/authority/release.ts'
 import { coreTableBytes, decodeCoreTable } from '../../records/mirror.ts'
 
 /**
- * All hashes of a core, from the table before its blocks; made only if they are those of its key.
- * So each block can be judged by itself, whoever gives it, and proved to hypercore.
+ * The Merkle tree of a core, built from the hash table at the start of its mirror file and checked
+ * against the core key. Verifies single blocks and produces hypercore proofs for them.
  */
 export class CoreTree {
   readonly core: CoreRef
@@ -16,27 +16,27 @@ export class CoreTree {
   readonly #starts: readonly number[]
   readonly #treeHash: Bytes
 
-  /** Throws `LENGTH_EXCEEDED` and `HASH_MISMATCH` for the table of another core. */
+  /** Throws `LENGTH_EXCEEDED` or `HASH_MISMATCH` if the table does not match the core. */
   constructor(core: CoreRef, table: Bytes) {
     this.core = core
     const entries = decodeCoreTable(table, core)
     const hasher = new CoreHasher()
     for (const { leaf, size } of entries) hasher.pushLeaf(leaf, size)
     if (!equal(hasher.core().key, core.key)) {
-      throw new OtaError('HASH_MISMATCH', 'the table of a core is not that of its key', {
+      throw new OtaError('HASH_MISMATCH', 'the hash table of a core does not match its key', {
         facts: { core: toHex(core.key) }
       })
     }
     this.#treeHash = hasher.treeHash()
-    let at = coreTableBytes(core.blocks)
+    let offset = coreTableBytes(core.blocks)
     this.#starts = entries.map(({ size }) => {
-      at += size
-      return at - size
+      offset += size
+      return offset - size
     })
-    this.#roots = this.#grow(entries.map(({ leaf, size }) => ({ size, hash: leaf })))
+    this.#roots = this.#buildNodes(entries.map(({ leaf, size }) => ({ size, hash: leaf })))
   }
 
-  /** Where a block begins in the core file, and its size. */
+  /** Offset and size of a block in the core file. */
   place(index: number): { readonly start: number; readonly size: number } {
     return { start: this.#starts[index] ?? 0, size: this.#leaf(index).size }
   }
@@ -46,7 +46,7 @@ export class CoreTree {
     return block.byteLength === size && equal(leafHash(block), hash)
   }
 
-  /** What makes an empty copy of this core a sparse one, in hypercore's form. */
+  /** The hypercore upgrade proof that gives an empty core its length and roots. */
   upgrade(): object {
     const prologue = { hash: this.#treeHash, length: this.core.blocks }
     return {
@@ -65,7 +65,7 @@ export class CoreTree {
     }
   }
 
-  /** A block with its siblings up to a root, in hypercore's form. */
+  /** The hypercore proof of a block: its sibling hashes up to a root. */
   proof(index: number, value: Bytes): object {
     const nodes: TreeNode[] = []
     let offset = index
@@ -82,12 +82,12 @@ export class CoreTree {
 
   #leaf(index: number): TreeNode {
     const leaf = this.#nodes.get(2 * index)
-    assert(leaf !== undefined, 'only blocks of the core are asked for')
+    assert(leaf !== undefined, 'the block index is within the core')
     return leaf
   }
 
-  /** The nodes over all leaves; returns those that have no parent. */
-  #grow(leaves: readonly { readonly size: number; readonly hash: Bytes }[]): readonly TreeNode[] {
+  /** Builds all nodes above the leaves and returns the roots. */
+  #buildNodes(leaves: readonly { readonly size: number; readonly hash: Bytes }[]): readonly TreeNode[] {
     const roots: TreeNode[] = []
     for (const [n, leaf] of leaves.entries()) {
       let node: TreeNode = { index: 2 * n, ...leaf }

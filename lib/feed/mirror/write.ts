@@ -19,97 +19,96 @@ export interface MirrorParts {
   readonly network: Bytes
   readonly statements: readonly { readonly id: AuthId; readonly bytes: Bytes }[]
   readonly evidence: readonly { readonly id: Bytes; readonly bytes: Bytes }[]
-  /** Cores to write; those that lie there whole already are left as they are. */
+  /** Cores to write. Those already present are not rewritten. */
   readonly cores: readonly Carried[]
-  /** Cores that stay if they are there; all others go. */
+  /** Cores to keep if present. All other cores are removed. */
   readonly keep: readonly CoreRef[]
   readonly signal?: AbortSignal
   readonly onBytes?: (bytes: number) => void
 }
 
-/** What is in a folder now. */
+/** The cores now in the mirror, and the number of block bytes written. */
 export interface MirrorMade {
   readonly cores: readonly CoreRef[]
   readonly written: number
 }
 
 /**
- * Brings a folder up to date that a web server or a share gives out: `statements/`, `evidence/` and
- * `cores/` by id, then the index. Every file is replaced whole, the index last, so that whoever
- * reads meanwhile sees the old state or the new. Throws `HASH_MISMATCH` for blocks that are not
- * those of their core.
+ * Updates a mirror folder for a web server or file share: `statements/`, `evidence/`, `cores/` and
+ * the index. Files are replaced atomically and the index last, so concurrent readers see either the
+ * old or the new state. Throws `HASH_MISMATCH` if blocks do not match their core.
  */
 export async function writeMirror(
   disk: Disk,
   folder: string,
-  parts: MirrorParts
+  contents: MirrorParts
 ): Promise<MirrorMade> {
   for (const name of ['', '/statements', '/evidence', '/cores']) {
     await disk.makeFolder(`${folder}${name}`, 0o755)
   }
   let written = 0
   const cores: CoreRef[] = []
-  for (const carried of parts.cores) {
-    const { core } = carried
-    // releases may share a tree or a source
+  for (const source of contents.cores) {
+    const { core } = source
+    // Releases may share a tree or a source.
     if (cores.some(({ key }) => equal(key, core.key))) continue
     cores.push(core)
-    if (await isThere(disk, folder, core)) continue
-    await writeCore(disk, pathOf(folder, core), carried, {
-      ...parts,
-      onBytes: (bytes) => parts.onBytes?.(written + bytes)
+    if (await hasCore(disk, folder, core)) continue
+    await writeCore(disk, corePath(folder, core), source, {
+      ...contents,
+      onBytes: (bytes) => contents.onBytes?.(written + bytes)
     })
     written += core.bytes
   }
-  for (const core of parts.keep) {
+  for (const core of contents.keep) {
     const isKnown = cores.some(({ key }) => equal(key, core.key))
-    if (!isKnown && (await isThere(disk, folder, core))) cores.push(core)
+    if (!isKnown && (await hasCore(disk, folder, core))) cores.push(core)
   }
-  for (const { id, bytes } of parts.statements) {
-    await writeFile(disk, `${folder}/statements/${toName(id.id)}`, bytes)
+  for (const { id, bytes } of contents.statements) {
+    await writeIfChanged(disk, `${folder}/statements/${toName(id.id)}`, bytes)
   }
-  for (const { id, bytes } of parts.evidence) {
-    await writeFile(disk, `${folder}/evidence/${toName(id)}`, bytes)
+  for (const { id, bytes } of contents.evidence) {
+    await writeIfChanged(disk, `${folder}/evidence/${toName(id)}`, bytes)
   }
   const index = encodeMirrorIndex({
-    network: parts.network,
-    statements: parts.statements.map(({ id }) => id),
-    evidence: parts.evidence.map(({ id }) => id),
+    network: contents.network,
+    statements: contents.statements.map(({ id }) => id),
+    evidence: contents.evidence.map(({ id }) => id),
     cores
   })
-  await writeFile(disk, `${folder}/index`, index)
-  await removeOthers(
+  await writeIfChanged(disk, `${folder}/index`, index)
+  await removeUnlisted(
     disk,
     `${folder}/cores`,
     cores.map(({ key }) => key)
   )
-  await removeOthers(
+  await removeUnlisted(
     disk,
     `${folder}/evidence`,
-    parts.evidence.map(({ id }) => id)
+    contents.evidence.map(({ id }) => id)
   )
   return { cores, written }
 }
 
-function pathOf(folder: string, { key }: CoreRef): string {
+function corePath(folder: string, { key }: CoreRef): string {
   return `${folder}/cores/${toName(key)}`
 }
 
-/** A core file has one size only. It got its name when all of it was there. */
-async function isThere(disk: Disk, folder: string, core: CoreRef): Promise<boolean> {
-  const found = await disk.stat(pathOf(folder, core))
-  return found?.type === 'file' && found.size === coreTableBytes(core.blocks) + core.bytes
+/** Checking the size is enough, because core files are written atomically. */
+async function hasCore(disk: Disk, folder: string, core: CoreRef): Promise<boolean> {
+  const stat = await disk.stat(corePath(folder, core))
+  return stat?.type === 'file' && stat.size === coreTableBytes(core.blocks) + core.bytes
 }
 
 async function writeCore(
   disk: Disk,
   path: string,
-  carried: Carried,
+  source: Carried,
   { signal, onBytes }: Pick<MirrorParts, 'signal' | 'onBytes'>
 ): Promise<void> {
-  const { core } = carried
+  const { core } = source
   const entries: BlockEntry[] = []
-  for await (const block of carried.blocks()) {
+  for await (const block of source.blocks()) {
     signal?.throwIfAborted()
     entries.push({ size: block.byteLength, leaf: leafHash(block) })
   }
@@ -119,9 +118,9 @@ async function writeCore(
   await writeWhole(disk, path, async (file) => {
     await file.write(table)
     let [index, bytes] = [0, 0]
-    for await (const block of carried.blocks()) {
+    for await (const block of source.blocks()) {
       signal?.throwIfAborted()
-      // The files that blocks are made from may have changed since.
+      // The source files may have changed since the first pass.
       if (index >= core.blocks || !tree.holds(index, block)) throw otherCore(core)
       await file.write(block)
       index += 1
@@ -132,14 +131,14 @@ async function writeCore(
   })
 }
 
-async function writeFile(disk: Disk, path: string, bytes: Bytes): Promise<void> {
-  const before = await disk.read(path)
-  if (before !== null && equal(before, bytes)) return
+async function writeIfChanged(disk: Disk, path: string, bytes: Bytes): Promise<void> {
+  const existing = await disk.read(path)
+  if (existing !== null && equal(existing, bytes)) return
   await writeWhole(disk, path, async (file) => await file.write(bytes))
 }
 
-/** Only files that are named as ours are: whatever else lies there is not ours to remove. */
-async function removeOthers(disk: Disk, folder: string, keep: readonly Bytes[]): Promise<void> {
+/** Removes unlisted files, but only those whose names follow the mirror's naming scheme. */
+async function removeUnlisted(disk: Disk, folder: string, keep: readonly Bytes[]): Promise<void> {
   const names = new Set(keep.map(toName))
   for (const name of await disk.list(folder)) {
     if (!/^[a-z0-9]{52}(\.part)?$/.test(name) || names.has(name)) continue

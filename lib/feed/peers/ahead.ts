@@ -1,53 +1,52 @@
-/** A peer is kept busy by two requests, however slow it is. */
-const least = 2
-/** A request may wait so long at the peer behind others of ours; then there are enough of them. */
-const queueMs = 300
-/** Weight of the newest answer. */
-const weight = 0.25
-/** The quickest answer counts less with each later one that no others of ours kept waiting. */
-const forget = 1.1
+/** Two requests keep even a slow peer busy. */
+const minWindow = 2
+/** Target time that a request spends queued at the peer. */
+const targetQueueMs = 300
+/** Weight of the newest sample in the moving averages. */
+const smoothing = 0.25
+/** Each unqueued response raises the minimum latency by this factor, so old minima expire. */
+const minLatencyGrowth = 1.1
 
 /**
- * How many blocks one peer is asked for ahead of its answers: as many as it gives in the time an
- * answer takes when it has nothing else to do, and a little more. So it never waits for us, and a
- * slow one holds nothing back that another could give sooner.
+ * Adapts the number of requests in flight to one peer to slightly above its bandwidth-delay
+ * product. The peer never idles, and a slow peer does not tie up blocks that others could send.
  */
 export class Ahead {
-  readonly #most: number
-  #window = least
-  #answerMs: number | null = null
-  #quickestMs = Infinity
+  readonly #maxWindow: number
+  #window = minWindow
+  #latencyMs: number | null = null
+  #minLatencyMs = Infinity
 
-  /** `most`: requests on their way at one time, at least 2. */
-  constructor(most: number) {
-    this.#most = Math.max(least, most)
+  /** `maxWindow` caps the requests in flight. Values below 2 are raised to 2. */
+  constructor(maxWindow: number) {
+    this.#maxWindow = Math.max(minWindow, maxWindow)
   }
 
   get window(): number {
     return Math.round(this.#window)
   }
 
-  /** So many of them keep it at work; the rest waits there behind them. */
+  /** Number of requests that saturates the peer. Further ones only queue. */
   get busy(): number {
-    const share = Number.isFinite(this.#quickestMs)
-      ? this.#quickestMs / (this.#quickestMs + queueMs)
+    const share = Number.isFinite(this.#minLatencyMs)
+      ? this.#minLatencyMs / (this.#minLatencyMs + targetQueueMs)
       : 1
-    return 2 * Math.max(least, Math.ceil(this.#window * share))
+    return 2 * Math.max(minWindow, Math.ceil(this.#window * share))
   }
 
-  /** What to expect of the next request, by the last ones; null before the first answer. */
+  /** Smoothed response time, or null before the first response. */
   get answerMs(): number | null {
-    return this.#answerMs
+    return this.#latencyMs
   }
 
-  /** A block came `tookMs` after it was asked for as the last of `among` requests on their way. */
-  answered(tookMs: number, among: number): void {
-    const ms = Math.max(1, tookMs)
-    const before = this.#answerMs ?? ms
-    this.#answerMs = before + weight * (ms - before)
-    this.#quickestMs = Math.min(ms, this.#quickestMs * (among <= least ? forget : 1))
-    const wanted = (among * (this.#quickestMs + queueMs)) / ms + 1
-    const next = this.#window + weight * (wanted - this.#window)
-    this.#window = Math.min(this.#most, Math.max(least, next))
+  /** Records a response time. `inflight` counts the pending requests when this one was sent. */
+  answered(elapsedMs: number, inflight: number): void {
+    const ms = Math.max(1, elapsedMs)
+    const previous = this.#latencyMs ?? ms
+    this.#latencyMs = previous + smoothing * (ms - previous)
+    this.#minLatencyMs = Math.min(ms, this.#minLatencyMs * (inflight <= minWindow ? minLatencyGrowth : 1))
+    const target = (inflight * (this.#minLatencyMs + targetQueueMs)) / ms + 1
+    const next = this.#window + smoothing * (target - this.#window)
+    this.#window = Math.min(this.#maxWindow, Math.max(minWindow, next))
   }
 }

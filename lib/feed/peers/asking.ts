@@ -14,216 +14,214 @@ import { rarest } from './rarest.ts'
 import { Requests } from './requests.ts'
 import { Showing } from './showing.ts'
 
-/** Bytes on their way from one peer, at most. */
-const aheadBytesMax = 2 * MIB
-/** Requests on their way to one peer, at most. */
-const aheadMax = 64
+/** Limits per peer. */
+const maxInflightBytes = 2 * MIB
+const maxInflightRequests = 64
 
-interface Asked {
+interface PendingRequest {
   readonly peer: HypercorePeer
   readonly ms: number
-  /** Requests on their way to this peer then, this one among them. */
+  /** Requests in flight to the peer when this one was sent, including itself. */
   readonly among: number
-  /** How often somebody else was asked as well. */
+  /** Number of times the request was hedged. */
   readonly tries: number
 }
 
 export interface AskingPorts {
   readonly clock: Clock
-  /** The same peer is asked on another connection. */
+  /** Whether this peer has moved to its data connection. */
   readonly isLeft: (peer: HypercorePeer) => boolean
-  /** A block came from a peer, is proved, and stored. */
+  /** A block from a peer was verified and stored. */
   readonly came: (index: number, block: Bytes, from: HypercorePeer) => void
 }
 
 /**
- * Which block of one core is asked of which peer, and when. Each block is asked of one peer, and of
- * another only when that one is late.
+ * Decides which block of a core to request from which peer. Each block is requested from one peer,
+ * and from a second only if the first is late.
  */
 export class Asking {
-  readonly #ports: AskingPorts
+  readonly #deps: AskingPorts
   readonly #core: Hypercore
   readonly #requests: Requests
-  readonly #fellows: Fellows
-  readonly #showing: Showing
+  readonly #downloaders: Fellows
+  readonly #haveBatcher: Showing
   readonly #missing = new Missing()
   readonly #proofs = new Proofs()
-  /** Asked for before all others: what is needed of the core shows only with these. */
-  readonly #first = new Set<number>()
-  readonly #asked = new Map<number, Asked>()
-  readonly #freed = new Set<HypercorePeer>()
-  readonly #ahead = new WeakMap<HypercorePeer, Ahead>()
-  #aheadMax = aheadBytesMax / (64 * KIB)
+  /** Requested first, because these blocks (head or index) determine which others are needed. */
+  readonly #priority = new Set<number>()
+  readonly #pending = new Map<number, PendingRequest>()
+  readonly #readyPeers = new Set<HypercorePeer>()
+  readonly #windows = new WeakMap<HypercorePeer, Ahead>()
+  #maxWindow = maxInflightBytes / (64 * KIB)
 
-  constructor(ports: AskingPorts, core: Hypercore) {
-    this.#ports = ports
+  constructor(deps: AskingPorts, core: Hypercore) {
+    this.#deps = deps
     this.#core = core
-    this.#fellows = new Fellows(ports.clock, core)
+    this.#downloaders = new Fellows(deps.clock, core)
     this.#requests = new Requests(core.core.replicator, {
-      free: (peer) => this.#free(peer),
-      came: (index, block, from) => this.#came(index, block, from),
-      stored: (run) => this.#showing.add(run)
+      free: (peer) => this.#onPeerReady(peer),
+      came: (index, block, from) => this.#onBlock(index, block, from),
+      stored: (run) => this.#haveBatcher.add(run)
     })
-    this.#showing = new Showing(ports.clock, (runs) => this.#requests.show(runs))
-    // The first answer tells the length of the core; only then can others be asked.
+    this.#haveBatcher = new Showing(deps.clock, (runs) => this.#requests.show(runs))
+    // Other peers can be used only once the first response has revealed the core's length.
     core.on('append', () => this.#fillAll())
   }
 
-  /** What is wanted and not here. */
   get missing(): ReadonlySet<number> {
     return this.#missing.all
   }
 
-  /** From now on exactly these are wanted, `average` stored bytes each; in ascending order. */
+  /** Replaces the wanted blocks. `blocks` is ascending; `average` is the mean block size. */
   want(blocks: readonly number[], average: number): void {
     this.#missing.reset(blocks)
-    this.#aheadMax = Math.max(
+    this.#maxWindow = Math.max(
       2,
-      Math.min(aheadMax, Math.floor(aheadBytesMax / Math.max(1, average)))
+      Math.min(maxInflightRequests, Math.floor(maxInflightBytes / Math.max(1, average)))
     )
     this.#fillAll()
   }
 
-  /** This one too, and before the others. */
+  /** Adds a block with top priority. */
   wantFirst(index: number): void {
-    if (this.#missing.all.has(index) || this.#first.has(index)) return
-    this.#first.add(index)
+    if (this.#missing.all.has(index) || this.#priority.has(index)) return
+    this.#priority.add(index)
     this.#fillAll()
   }
 
-  /** It is here, whichever way it came. */
+  /** Records that a block is stored, from any source. */
   forget(index: number): void {
     this.#proofs.add(index)
     this.#missing.delete(index)
-    this.#first.delete(index)
+    this.#priority.delete(index)
   }
 
-  /** Called now and then: asks anew for what was lost or is late. */
+  /** Called periodically to reissue lost or late requests. */
   look(): void {
-    for (const index of this.#asked.keys()) {
-      if (this.#requests.count(index) === 0) this.#asked.delete(index)
+    for (const index of this.#pending.keys()) {
+      if (this.#requests.count(index) === 0) this.#pending.delete(index)
     }
     this.#fillAll()
-    const nowMs = this.#ports.clock.steadyMs()
-    const isEnd = this.#asked.size >= this.#missing.all.size + this.#first.size
-    for (const [index, asked] of this.#asked) this.#hedge(index, asked, { nowMs, isEnd })
+    const nowMs = this.#deps.clock.steadyMs()
+    const isEndgame = this.#pending.size >= this.#missing.all.size + this.#priority.size
+    for (const [index, request] of this.#pending) this.#hedge(index, request, { nowMs, isEnd: isEndgame })
   }
 
   close(): void {
-    this.#showing.now()
+    this.#haveBatcher.now()
     this.#requests.close()
     this.#missing.reset([])
-    this.#first.clear()
+    this.#priority.clear()
   }
 
-  #came(index: number, block: Bytes, from: HypercorePeer): void {
-    const asked = this.#asked.get(index)
-    this.#asked.delete(index)
+  #onBlock(index: number, block: Bytes, from: HypercorePeer): void {
+    const request = this.#pending.get(index)
+    this.#pending.delete(index)
     this.forget(index)
-    if (asked?.peer === from) {
-      this.#aheadOf(from).answered(this.#ports.clock.steadyMs() - asked.ms, asked.among)
+    if (request?.peer === from) {
+      this.#windowFor(from).answered(this.#deps.clock.steadyMs() - request.ms, request.among)
     }
-    this.#ports.came(index, block, from)
+    this.#deps.came(index, block, from)
   }
 
-  /** Many words of a peer come at once, and are answered once. */
-  #free(peer: HypercorePeer): void {
+  /** Coalesces a burst of peer updates into one scheduling pass. */
+  #onPeerReady(peer: HypercorePeer): void {
     if (this.#core.length === 0) return this.#fill(peer)
-    if (this.#freed.size === 0) {
+    if (this.#readyPeers.size === 0) {
       Promise.resolve()
         .then(() => {
-          const freed = [...this.#freed]
-          this.#freed.clear()
-          for (const one of freed) this.#fill(one)
+          const ready = [...this.#readyPeers]
+          this.#readyPeers.clear()
+          for (const readyPeer of ready) this.#fill(readyPeer)
         })
         .catch(inBackground)
     }
-    this.#freed.add(peer)
+    this.#readyPeers.add(peer)
   }
 
   #fillAll(): void {
     for (const peer of this.#core.peers) this.#fill(peer)
   }
 
-  /** Asks a peer for as much as it may have on its way. */
+  /** Fills the peer's request window. */
   #fill(peer: HypercorePeer): void {
-    if (this.#missing.all.size + this.#first.size === 0 || !this.#isFree(peer)) return
-    while (peer.inflight < this.#windowOf(peer)) {
-      const underWay = [...this.#asked.keys()]
-      const index = this.#next(peer, underWay)
-      if (index === null || this.#canWait(peer, index, underWay)) return
+    if (this.#missing.all.size + this.#priority.size === 0 || !this.#canRequest(peer)) return
+    while (peer.inflight < this.#windowSize(peer)) {
+      const inflight = [...this.#pending.keys()]
+      const index = this.#nextBlock(peer, inflight)
+      if (index === null || this.#canWait(peer, index, inflight)) return
       if (this.#requests.isHeld(index)) {
-        // It came while it was looked up what is missing.
+        // The block arrived while the missing list was being computed.
         this.forget(index)
         continue
       }
       if (!this.#requests.ask(peer, index, this.#core.length)) return
-      const ms = this.#ports.clock.steadyMs()
-      this.#asked.set(index, { peer, ms, among: peer.inflight, tries: 0 })
+      const ms = this.#deps.clock.steadyMs()
+      this.#pending.set(index, { peer, ms, among: peer.inflight, tries: 0 })
     }
   }
 
-  /** It gives blocks, and is one of the few who are asked at one time. */
-  #isFree(peer: HypercorePeer): boolean {
+  /** Whether the peer can take a request, given its window and the limit on active peers. */
+  #canRequest(peer: HypercorePeer): boolean {
     if (peer.paused || peer.removed || !peer.remoteUploading) return false
-    if (this.#ports.isLeft(peer)) return false
-    if (peer.inflight >= this.#windowOf(peer)) return false
+    if (this.#deps.isLeft(peer)) return false
+    if (peer.inflight >= this.#windowSize(peer)) return false
     if (peer.inflight > 0) return true
     return this.#core.peers.filter(({ inflight }) => inflight > 0).length < fetchPeersMax
   }
 
-  /** What it has to do will bring a part of this proof; asked for later, the block costs less. */
-  #canWait(peer: HypercorePeer, index: number, underWay: readonly number[]): boolean {
-    if (peer.inflight < this.#aheadOf(peer).busy || this.#first.has(index)) return false
-    return this.#proofs.repeated(index, underWay) > 0
+  /** Defers a block if the peer is saturated and a pending response will shorten its proof. */
+  #canWait(peer: HypercorePeer, index: number, inflight: readonly number[]): boolean {
+    if (peer.inflight < this.#windowFor(peer).busy || this.#priority.has(index)) return false
+    return this.#proofs.repeated(index, inflight) > 0
   }
 
-  #next(peer: HypercorePeer, underWay: readonly number[]): number | null {
-    const whole = peer.remoteContiguousLength
-    const has = (index: number): boolean => index < whole || peer.remoteBitfield.get(index)
-    const isOpen = (index: number): boolean => !this.#asked.has(index) && has(index)
-    for (const index of this.#first) if (isOpen(index)) return index
-    return rarest(filtered(this.#missing.near(), isOpen), this.#fellows.rarity(peer), {
-      isWhole: whole >= this.#core.length,
-      repeated: (index) => this.#proofs.repeated(index, underWay)
+  #nextBlock(peer: HypercorePeer, inflight: readonly number[]): number | null {
+    const contiguous = peer.remoteContiguousLength
+    const has = (index: number): boolean => index < contiguous || peer.remoteBitfield.get(index)
+    const isCandidate = (index: number): boolean => !this.#pending.has(index) && has(index)
+    for (const index of this.#priority) if (isCandidate(index)) return index
+    return rarest(filtered(this.#missing.near(), isCandidate), this.#downloaders.rarity(peer), {
+      isWhole: contiguous >= this.#core.length,
+      repeated: (index) => this.#proofs.repeated(index, inflight)
     })
   }
 
-  #hedge(index: number, asked: Asked, at: { readonly nowMs: number; readonly isEnd: boolean }) {
-    const { peer: before, ms, tries } = asked
-    const first = { elapsedMs: at.nowMs - ms, answerMs: this.#aheadOf(before).answerMs, tries }
-    // Twice at most.
+  #hedge(index: number, request: PendingRequest, context: { readonly nowMs: number; readonly isEnd: boolean }) {
+    const { peer: originalPeer, ms, tries } = request
+    const first = { elapsedMs: context.nowMs - ms, answerMs: this.#windowFor(originalPeer).answerMs, tries }
+    // At most two requests per block.
     if (this.#requests.count(index) > 1) return
     for (const peer of this.#core.peers) {
-      if (peer === before || peer.inflight > 0 || !this.#isFree(peer)) continue
+      if (peer === originalPeer || peer.inflight > 0 || !this.#canRequest(peer)) continue
       if (index >= peer.remoteContiguousLength && !peer.remoteBitfield.get(index)) continue
-      const how = hedged(first, this.#aheadOf(peer), at.isEnd)
-      if (how === 'no') continue
-      // Only one peer at a time can be asked for the length of the core, with its first block.
-      const isMoved = how === 'instead' || this.#core.length === 0
+      const decision = hedged(first, this.#windowFor(peer), context.isEnd)
+      if (decision === 'no') continue
+      // The first request also fetches the core's length and can go to only one peer at a time.
+      const isMoved = decision === 'instead' || this.#core.length === 0
       if (!isMoved && !this.#requests.askToo(index, peer)) continue
-      if (isMoved && !this.#requests.move(index, peer)) this.#asked.delete(index)
+      if (isMoved && !this.#requests.move(index, peer)) this.#pending.delete(index)
       else if (isMoved) {
-        this.#asked.set(index, { peer, ms: at.nowMs, among: peer.inflight, tries: tries + 1 })
-      } else this.#asked.set(index, { ...asked, tries: tries + 1 })
+        this.#pending.set(index, { peer, ms: context.nowMs, among: peer.inflight, tries: tries + 1 })
+      } else this.#pending.set(index, { ...request, tries: tries + 1 })
       return
     }
   }
 
-  #windowOf(peer: HypercorePeer): number {
-    return Math.min(this.#aheadMax, this.#aheadOf(peer).window)
+  #windowSize(peer: HypercorePeer): number {
+    return Math.min(this.#maxWindow, this.#windowFor(peer).window)
   }
 
-  #aheadOf(peer: HypercorePeer): Ahead {
-    const found = this.#ahead.get(peer)
-    if (found !== undefined) return found
-    const ahead = new Ahead(aheadMax)
-    this.#ahead.set(peer, ahead)
+  #windowFor(peer: HypercorePeer): Ahead {
+    const existing = this.#windows.get(peer)
+    if (existing !== undefined) return existing
+    const window = new Ahead(maxInflightRequests)
+    this.#windows.set(peer, window)
     this.#requests.watch(peer, 0)
-    return ahead
+    return window
   }
 }
 
-function* filtered(blocks: Iterable<number>, isOpen: (index: number) => boolean) {
-  for (const block of blocks) if (isOpen(block)) yield block
+function* filtered(blocks: Iterable<number>, isCandidate: (index: number) => boolean) {
+  for (const block of blocks) if (isCandidate(block)) yield block
 }

@@ -3,29 +3,28 @@ import type { HypercorePeer } from 'hypercore'
 import type { Clock } from '../../base/ports.ts'
 import type { Fellow, Rarity } from './rarest.ts'
 
-/** Who is fetching too is looked up so often. */
-const lookEveryMs = 100
+const refreshIntervalMs = 100
 
-/** The peers that have a part of one core and fetch the rest, as this node does. */
+/** Tracks the peers that are downloading the same core, for rarest-first block selection. */
 export class Fellows {
   readonly #clock: Clock
   readonly #core: Hypercore
-  #all: readonly Fellow[] = []
-  #lookedMs = -Infinity
+  #downloaders: readonly Fellow[] = []
+  #refreshedMs = -Infinity
 
   constructor(clock: Clock, core: Hypercore) {
     this.#clock = clock
     this.#core = core
   }
 
-  /** As this node appears to `peer`, among all others. */
+  /** Returns the other downloaders, and this node's id as seen by `peer`. */
   rarity(peer: HypercorePeer): Rarity {
     const nowMs = this.#clock.steadyMs()
-    if (nowMs - this.#lookedMs >= lookEveryMs) {
-      this.#lookedMs = nowMs
-      this.#all = this.#core.peers.filter((one) => this.#isFetching(one)).map(fellowOf)
+    if (nowMs - this.#refreshedMs >= refreshIntervalMs) {
+      this.#refreshedMs = nowMs
+      this.#downloaders = this.#core.peers.filter((other) => this.#isFetching(other)).map(toDownloader)
     }
-    return { lot: lotOf(peer.stream.publicKey), fellows: this.#all }
+    return { lot: idFromKey(peer.stream.publicKey), fellows: this.#downloaders }
   }
 
   #isFetching(peer: HypercorePeer): boolean {
@@ -33,15 +32,15 @@ export class Fellows {
   }
 }
 
-function fellowOf(peer: HypercorePeer): Fellow {
-  const whole = peer.remoteContiguousLength
+function toDownloader(peer: HypercorePeer): Fellow {
+  const contiguous = peer.remoteContiguousLength
   const { remoteBitfield } = peer
   return {
-    lot: lotOf(peer.remotePublicKey),
-    has: (block) => block < whole || remoteBitfield.get(block)
+    lot: idFromKey(peer.remotePublicKey),
+    has: (block) => block < contiguous || remoteBitfield.get(block)
   }
 }
 
-function lotOf([a = 0, b = 0, c = 0, d = 0]: Uint8Array): number {
+function idFromKey([a = 0, b = 0, c = 0, d = 0]: Uint8Array): number {
   return (a << 24) | (b << 16) | (c << 8) | d
 }

@@ -1,51 +1,51 @@
-/** So many blocks are looked at for one request, from the first missing one on. */
-const lookMax = 512
+/** Number of blocks in each range scanned for a request. */
+const scanLength = 512
 
-/** The blocks of one core that are wanted and not here, lowest first. */
+/** The wanted blocks of a core that are not stored yet, in ascending order. */
 export class Missing {
   #order: readonly number[] = []
-  #left = new Set<number>()
-  #from = 0
-  /** Where the next look beyond the first ones begins. */
-  #turn = 0
+  #remaining = new Set<number>()
+  #firstMissing = 0
+  /** Start of the next rotating range. */
+  #cursor = 0
 
   /** `blocks` in ascending order. */
   reset(blocks: readonly number[]): void {
     this.#order = blocks
-    this.#left = new Set(blocks)
-    this.#from = this.#turn = 0
+    this.#remaining = new Set(blocks)
+    this.#firstMissing = this.#cursor = 0
   }
 
   get all(): ReadonlySet<number> {
-    return this.#left
+    return this.#remaining
   }
 
   /** False if it was not missing. */
   delete(block: number): boolean {
-    return this.#left.delete(block)
+    return this.#remaining.delete(block)
   }
 
   /**
-   * Some of them: the first ones, which are read first, and behind them a stretch that moves on
-   * from look to look, for peers who hold none of the first ones. Bounded for cores of any length.
+   * Yields a bounded number of candidates: the lowest missing blocks, which are needed first, then
+   * a range that rotates on each call, for peers that have none of the lowest.
    */
   *near(): Generator<number> {
-    while (this.#from < this.#order.length && !this.#left.has(this.#order[this.#from] ?? -1)) {
-      this.#from += 1
+    while (this.#firstMissing < this.#order.length && !this.#remaining.has(this.#order[this.#firstMissing] ?? -1)) {
+      this.#firstMissing += 1
     }
-    const first = this.#from + lookMax
-    yield* this.#stretch(this.#from, first)
-    if (first >= this.#order.length) return
-    const start = this.#turn < first || this.#turn >= this.#order.length ? first : this.#turn
-    this.#turn = start + lookMax
-    yield* this.#stretch(start, this.#turn)
+    const headEnd = this.#firstMissing + scanLength
+    yield* this.#scan(this.#firstMissing, headEnd)
+    if (headEnd >= this.#order.length) return
+    const start = this.#cursor < headEnd || this.#cursor >= this.#order.length ? headEnd : this.#cursor
+    this.#cursor = start + scanLength
+    yield* this.#scan(start, this.#cursor)
   }
 
-  *#stretch(from: number, to: number): Generator<number> {
+  *#scan(from: number, to: number): Generator<number> {
     const end = Math.min(to, this.#order.length)
     for (let i = from; i < end; i += 1) {
       const block = this.#order[i]
-      if (block !== undefined && this.#left.has(block)) yield block
+      if (block !== undefined && this.#remaining.has(block)) yield block
     }
   }
 }

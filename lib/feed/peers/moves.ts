@@ -2,49 +2,49 @@ import type Hypercore from 'hypercore'
 import type { HypercorePeer } from 'hypercore'
 
 /**
- * Peers of one core that have two connections. They are asked over that of the swarm at once, and
- * over the data connection as soon as it shows the core: what was asked for before that still comes
- * the old way, nothing twice. When the data connection breaks they are asked the old way again.
+ * Moves a download from a peer's swarm connection to its data connection once the core is available
+ * there. Pending requests complete on the old connection and are not repeated. If the data
+ * connection fails, the download moves back.
  */
 export class Moves {
   readonly #core: Hypercore
-  readonly #dataOf: (stream: object) => object | null
-  /** Data connections on which the core was opened, by that of the swarm. */
-  readonly #moved = new Map<object, object>()
-  #left: ReadonlySet<HypercorePeer> = new Set()
+  readonly #getDataStream: (stream: object) => object | null
+  /** Data connections on which the core was opened, by swarm stream. */
+  readonly #dataStreams = new Map<object, object>()
+  #migrated: ReadonlySet<HypercorePeer> = new Set()
 
-  constructor(core: Hypercore, dataOf: (stream: object) => object | null) {
+  constructor(core: Hypercore, getDataStream: (stream: object) => object | null) {
     this.#core = core
-    this.#dataOf = dataOf
+    this.#getDataStream = getDataStream
   }
 
   isLeft(peer: HypercorePeer): boolean {
-    return this.#left.has(peer)
+    return this.#migrated.has(peer)
   }
 
-  /** Opens the core to the peer at the end of a stream of the swarm. */
+  /** Opens the core to a peer, on its data connection if there is one. */
   ask(stream: object): void {
-    const data = this.#dataOf(stream)
-    if (data !== null) this.#moved.set(stream, data)
+    const data = this.#getDataStream(stream)
+    if (data !== null) this.#dataStreams.set(stream, data)
     this.#core.replicate(data ?? stream)
   }
 
-  /** Looks at all peers; returns those that have nothing to do any more on the swarm's stream. */
+  /** Advances migrations. Returns the swarm channels that are drained and can be closed. */
   look(streams: readonly object[]): readonly HypercorePeer[] {
-    for (const [stream, data] of this.#moved) {
-      if (this.#dataOf(stream) === data) continue
-      this.#moved.delete(stream)
+    for (const [stream, data] of this.#dataStreams) {
+      if (this.#getDataStream(stream) === data) continue
+      this.#dataStreams.delete(stream)
       if (streams.includes(stream)) this.ask(stream)
     }
     const { peers } = this.#core
-    const left = peers.slice().filter(({ stream }) => {
-      const data = this.#dataOf(stream)
+    const migrated = peers.slice().filter(({ stream }) => {
+      const data = this.#getDataStream(stream)
       if (data === null) return false
-      this.#moved.set(stream, data)
+      this.#dataStreams.set(stream, data)
       this.#core.replicate(data)
       return peers.some((other) => other.stream === data && other.remoteLength > 0)
     })
-    this.#left = new Set(left)
-    return left.filter(({ inflight }) => inflight === 0)
+    this.#migrated = new Set(migrated)
+    return migrated.filter(({ inflight }) => inflight === 0)
   }
 }

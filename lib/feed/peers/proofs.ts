@@ -1,36 +1,36 @@
-/** Blocks of a core are fewer than 2 to this power. */
-const levelsMax = 32
+/** A core has fewer than 2^32 blocks. */
+const maxLevels = 32
 
 /**
- * What the proofs of single blocks have in common. Each comes with the hashes beside its way up to
- * the first node of the tree that is known here; two that are on their way at once, and share a
- * stretch that is not known, bring its hashes twice, 40 bytes for each level. Asked in order,
- * twenty at a time, a block comes with six to eight hashes; from places far apart with one or two.
+ * Estimates the redundancy between the Merkle proofs of concurrent requests. A proof holds the
+ * sibling hashes up to the first locally known node, so two requests that share an unknown path
+ * both carry its hashes, at 40 bytes per level. With twenty sequential requests in flight each
+ * block carries six to eight hashes; with scattered ones, one or two.
  */
 export class Proofs {
-  /** Nodes above blocks that are here: what hangs from them was proved. */
+  /** Ancestors of stored blocks. Their children are verified. */
   readonly #known = new Set<number>()
 
-  /** A block is here, with its proof. */
+  /** Records a stored block. */
   add(block: number): void {
-    for (let level = 1; level < levelsMax; level += 1) {
-      const node = nodeAbove(block, level)
+    for (let level = 1; level < maxLevels; level += 1) {
+      const node = ancestorId(block, level)
       if (this.#known.has(node)) return
       this.#known.add(node)
     }
   }
 
-  /** Hashes that come with `block` and with one of those that are on their way too. */
-  repeated(block: number, underWay: readonly number[]): number {
-    let shared = levelsMax
-    for (const other of underWay) shared = Math.min(shared, levelsMax - Math.clz32(block ^ other))
+  /** Number of hashes in the proof of `block` that an in-flight block will also bring. */
+  repeated(block: number, inflight: readonly number[]): number {
+    let shared = maxLevels
+    for (const other of inflight) shared = Math.min(shared, maxLevels - Math.clz32(block ^ other))
     let level = shared
-    while (level < levelsMax && !this.#known.has(nodeAbove(block, level))) level += 1
+    while (level < maxLevels && !this.#known.has(ancestorId(block, level))) level += 1
     return level - shared
   }
 }
 
-/** The node of that level above a block, as one number. */
-function nodeAbove(block: number, level: number): number {
-  return (block >>> level) * levelsMax + level
+/** A unique id for the ancestor of a block at the given level. */
+function ancestorId(block: number, level: number): number {
+  return (block >>> level) * maxLevels + level
 }

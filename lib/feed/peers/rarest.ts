@@ -1,71 +1,70 @@
-/** Somebody who is fetching the same core. */
+/** Rarest-first block selection. */
+
+/** A peer that is downloading the same core. */
 export interface Fellow {
-  /** A number that all see alike: of its public key. */
+  /** An id derived from the peer's public key, so all nodes agree on it. */
   readonly lot: number
   has(block: number): boolean
 }
 
 export interface Rarity {
-  /** This node's own number. */
+  /** This node's id. */
   readonly lot: number
   readonly fellows: readonly Fellow[]
 }
 
-/** What else counts for a choice. */
 export interface Choosing {
   /** The peer has the whole core. */
   readonly isWhole: boolean
-  /** Hashes of its proof that are on their way with another block. */
+  /** Number of the block's proof hashes that are already in flight. */
   readonly repeated: (block: number) => number
 }
 
-/** So many equals are compared by their proofs: what is read first should not come last. */
-const equalsMax = 128
+/** Limits how many ties are compared by proof cost, so early blocks are not left until last. */
+const maxTies = 128
 
 /**
- * The block to ask a peer for, out of those that it has and nobody was asked for; null if there is
- * none.
+ * Picks the next block to request from a peer's candidates, or null if there are none.
  *
- * Who has the whole core is a bottleneck while many fetch it at once: each block should leave it
- * once, and go on from there. So blocks that no fellow holds come first, and of those the ones that
- * fall to this node: a hash shares them out, alike at everybody, without a word said. Fellows then
- * trade what each of them got. Among equals the one whose proof costs least comes first, then the
- * lowest, as it is read first.
+ * A seeder is the bottleneck when many nodes download at once, so it should send each block only
+ * once. Blocks that no other downloader has come first, starting with those that rendezvous hashing
+ * assigns to this node. Downloaders then exchange blocks. Ties go to the cheapest proof, then to
+ * the lowest index.
  */
 export function rarest(
   blocks: Iterable<number>,
-  { lot, fellows }: Rarity,
+  { lot: id, fellows: downloaders }: Rarity,
   { isWhole, repeated }: Choosing
 ): number | null {
   let best: number | null = null
-  let least = Infinity
-  let fewest = Infinity
-  let equals = 0
+  let bestCost = Infinity
+  let bestOverlap = Infinity
+  let ties = 0
   for (const block of blocks) {
-    const copies = fellows.reduce((sum, fellow) => sum + (fellow.has(block) ? 1 : 0), 0)
-    let dear = isWhole ? 2 * copies : copies - 1
-    // What falls to a fellow is likely on its way there: of these each node takes others first.
-    if (isWhole && copies === 0 && !isMine(block, lot, fellows))
-      dear = 1 + mix(~lot, block) / 2 ** 33
-    if (dear > least) continue
-    const again = repeated(block)
-    if (dear < least || again < fewest) [best, least, fewest] = [block, dear, again]
-    if (dear > 0) continue
-    equals += 1
-    if (fewest === 0 || equals >= equalsMax) break
+    const copies = downloaders.reduce((sum, peer) => sum + (peer.has(block) ? 1 : 0), 0)
+    let cost = isWhole ? 2 * copies : copies - 1
+    // Another downloader is probably fetching this block. Rank it later, in a per-node order.
+    if (isWhole && copies === 0 && !isAssigned(block, id, downloaders))
+      cost = 1 + mix(~id, block) / 2 ** 33
+    if (cost > bestCost) continue
+    const overlap = repeated(block)
+    if (cost < bestCost || overlap < bestOverlap) [best, bestCost, bestOverlap] = [block, cost, overlap]
+    if (cost > 0) continue
+    ties += 1
+    if (bestOverlap === 0 || ties >= maxTies) break
   }
   return best
 }
 
-/** Whether a block falls to this node, out of all who fetch it: the highest mix of both has it. */
-function isMine(block: number, lot: number, fellows: readonly Fellow[]): boolean {
-  const own = mix(lot, block)
-  return fellows.every((fellow) => mix(fellow.lot, block) < own || fellow.lot === lot)
+/** Rendezvous hashing: a block is assigned to the downloader with the highest hash. */
+function isAssigned(block: number, id: number, downloaders: readonly Fellow[]): boolean {
+  const own = mix(id, block)
+  return downloaders.every((peer) => mix(peer.lot, block) < own || peer.lot === id)
 }
 
-/** The last steps of MurmurHash3: every bit of both counts for every bit of the result. */
-function mix(lot: number, block: number): number {
-  let x = lot ^ Math.imul(block + 1, 0x9e3779b1)
+/** The MurmurHash3 finaliser over both inputs. */
+function mix(id: number, block: number): number {
+  let x = id ^ Math.imul(block + 1, 0x9e3779b1)
   x = Math.imul(x ^ (x >>> 16), 0x85ebca6b)
   x = Math.imul(x ^ (x >>> 13), 0xc2b2ae35)
   return (x ^ (x >>> 16)) >>> 0

@@ -2,56 +2,54 @@ import type { HypercorePeer, Replicator } from 'hypercore'
 import type { Bytes } from '../../base/bytes.ts'
 import type { Run } from './showing.ts'
 
-/** What a core tells whoever fetches it. */
 export interface RequestEvents {
-  /** The peer may have something, or room for a request. */
+  /** The peer may have new blocks or capacity for a request. */
   free(peer: HypercorePeer): void
-  /** A block came from a peer, was proved and is stored. */
+  /** A block from a peer was verified and stored. */
   came(index: number, block: Bytes, from: HypercorePeer): void
-  /** Blocks are stored, and not shown to any peer before `show`. */
+  /** Blocks were stored. Peers are not told until `announce` is called. */
   stored(run: Run): void
 }
 
-interface Told {
+interface Hooks {
   now: RequestEvents | null
   readonly show: (run: Run) => void
 }
 
-const events = new WeakMap<Replicator, Told>()
+const hooksByReplicator = new WeakMap<Replicator, Hooks>()
 
-/** Hypercore asks up to three peers for one block as soon as they have nothing else to do. */
+/** Disables hotswapping, with which hypercore requests a block from up to three idle peers. */
 const noHotswaps: Replicator['hotswaps'] = { add() {}, remove() {}, pick: () => [] }
-/** A session would be told what a peer shows; we look for ourselves. */
-const wanter = { addWant() {}, removeWant() {} }
+/** A no-op want handle. The scheduler reads peer bitfields directly. */
+const wantHandle = { addWant() {}, removeWant() {} }
 
 /**
- * Requests for single blocks, beside hypercore's own scheduler, which has nothing to do where no
- * session asks for a range. It is the one place that knows the names hypercore uses for itself;
- * `test/contract` holds them.
+ * Requests single blocks through hypercore's private replicator API, which `test/contract` covers.
+ * Hypercore's own scheduler stays idle because no session requests a range.
  */
 export class Requests {
   readonly #replicator: Replicator
-  readonly #told: Told
+  readonly #hooks: Hooks
 
-  constructor(replicator: Replicator, told: RequestEvents) {
+  constructor(replicator: Replicator, listener: RequestEvents) {
     this.#replicator = replicator
-    this.#told = events.get(replicator) ?? listen(replicator)
-    this.#told.now = told
+    this.#hooks = hooksByReplicator.get(replicator) ?? installHooks(replicator)
+    this.#hooks.now = listener
   }
 
   close(): void {
-    this.#told.now = null
+    this.#hooks.now = null
   }
 
-  /** Tells all peers that these blocks can be had here. */
+  /** Tells all peers that these blocks are available. */
   show(runs: readonly Run[]): void {
     this.#replicator.cork()
-    for (const run of runs) this.#told.show(run)
+    for (const run of runs) this.#hooks.show(run)
     this.#replicator.uncork()
   }
 
   /* oxlint-disable no-underscore-dangle -- hypercore's own names */
-  /** Asks a peer for a block; false if that cannot be done now, or somebody is asked for it. */
+  /** Returns false if the request cannot be sent now or the block is already requested. */
   ask(peer: HypercorePeer, index: number, length: number): boolean {
     return peer._requestRangeBlock(index, length)
   }
@@ -60,55 +58,52 @@ export class Requests {
     return this.#replicator.core.bitfield.get(index)
   }
 
-  /** How many peers a block is on its way from. */
+  /** Number of requests in flight for a block. */
   count(index: number): number {
     return this.#replicator._blocks.get(index)?.inflight.length ?? 0
   }
 
-  /** Asks one more peer for a block that is on its way; the first answer ends the other request. */
+  /** Requests a pending block from a second peer. The first response cancels the other request. */
   askToo(index: number, to: HypercorePeer): boolean {
     const block = this.#replicator._blocks.get(index)
     return block !== null && block.inflight.length > 0 && to._requestBlock(block)
   }
 
-  /**
-   * Asks another peer for a block that is on its way, and the first one no more. False: nobody is
-   * asked for it now.
-   */
+  /** Moves a pending request to another peer. Returns false if no request is left in flight. */
   move(index: number, to: HypercorePeer): boolean {
     const block = this.#replicator._blocks.get(index)
-    const before = block?.inflight.splice(0) ?? []
-    if (block === null || before.length === 0) return false
-    for (const request of before) request.peer._cancelRequest(request)
+    const pending = block?.inflight.splice(0) ?? []
+    if (block === null || pending.length === 0) return false
+    for (const request of pending) request.peer._cancelRequest(request)
     return to._requestBlock(block)
   }
 
-  /** Has a peer say what it holds around this block, now and whenever it gets more. */
+  /** Subscribes to the peer's availability updates around this block. */
   watch(peer: HypercorePeer, index: number): void {
-    peer._maybeWant(index, wanter)
+    peer._maybeWant(index, wantHandle)
   }
 }
 
-function listen(replicator: Replicator): Told {
+function installHooks(replicator: Replicator): Hooks {
   const have = replicator.onhave.bind(replicator)
-  const told: Told = { now: null, show: ({ start, length }) => have(start, length) }
-  events.set(replicator, told)
+  const hooks: Hooks = { now: null, show: ({ start, length }) => have(start, length) }
+  hooksByReplicator.set(replicator, hooks)
   replicator.onhave = (start, length, isGone = false) => {
-    if (isGone || told.now === null) have(start, length, isGone)
-    else told.now.stored({ start, length })
+    if (isGone || hooks.now === null) have(start, length, isGone)
+    else hooks.now.stored({ start, length })
   }
   replicator.hotswaps = noHotswaps
   const update = replicator.updatePeer.bind(replicator)
   replicator.updatePeer = (peer) => {
-    // Ours first: the first request then brings a block beside the length of the core.
-    told.now?.free(peer)
+    // Schedule first, so that the initial request fetches a block along with the core's length.
+    hooks.now?.free(peer)
     update(peer)
   }
-  const take = replicator._ondata.bind(replicator)
+  const onData = replicator._ondata.bind(replicator)
   replicator._ondata = (peer, request, data) => {
-    if (data.block !== null) told.now?.came(data.block.index, data.block.value, peer)
-    take(peer, request, data)
+    if (data.block !== null) hooks.now?.came(data.block.index, data.block.value, peer)
+    onData(peer, request, data)
   }
-  return told
+  return hooks
 }
 /* oxlint-enable no-underscore-dangle */

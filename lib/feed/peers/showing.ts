@@ -1,45 +1,45 @@
 import type { Clock } from '../../base/ports.ts'
 
 /**
- * What came is shown to the others so often. Hypercore shows each block by itself to each peer,
- * which among eight fetchers takes more messages than the blocks do.
+ * Hypercore announces each block separately to each peer. With eight downloaders that takes more
+ * messages than the blocks themselves.
  */
-const everyMs = 100
+const flushIntervalMs = 100
 
-/** Neighbouring blocks. */
+/** Consecutive blocks. */
 export interface Run {
   readonly start: number
   readonly length: number
 }
 
-/** Collects blocks that were stored, and shows them together. */
+/** Batches the announcements of newly stored blocks. */
 export class Showing {
   readonly #clock: Clock
-  readonly #show: (runs: readonly Run[]) => void
+  readonly #announce: (runs: readonly Run[]) => void
   #blocks: number[] = []
   #cancel: (() => void) | null = null
 
-  constructor(clock: Clock, show: (runs: readonly Run[]) => void) {
+  constructor(clock: Clock, announce: (runs: readonly Run[]) => void) {
     this.#clock = clock
-    this.#show = show
+    this.#announce = announce
   }
 
   add({ start, length }: Run): void {
     for (let i = 0; i < length; i += 1) this.#blocks.push(start + i)
-    this.#cancel ??= this.#clock.after(everyMs, () => this.now())
+    this.#cancel ??= this.#clock.after(flushIntervalMs, () => this.now())
   }
 
-  /** Shows what is left at once. */
+  /** Announces pending blocks immediately. */
   now(): void {
     this.#cancel?.()
     this.#cancel = null
     const runs = runsOf(this.#blocks)
     this.#blocks = []
-    if (runs.length > 0) this.#show(runs)
+    if (runs.length > 0) this.#announce(runs)
   }
 }
 
-/** Blocks in any order, each once, as few runs. */
+/** Merges distinct block indices, in any order, into runs. */
 export function runsOf(blocks: readonly number[]): readonly Run[] {
   const runs: { start: number; length: number }[] = []
   for (const block of blocks.toSorted((a, b) => a - b)) {

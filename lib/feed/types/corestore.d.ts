@@ -12,7 +12,7 @@ declare module 'corestore' {
   }
   export default class Corestore {
     constructor(storage: string | object)
-    /** Not covered by semver; the contract tests hold both. */
+    /** Internal API, like `cores`. Covered by the contract tests. */
     readonly storage: {
       hasCore(discoveryKey: Uint8Array): Promise<boolean>
       deleteCore(record: object): Promise<void>
@@ -20,9 +20,9 @@ declare module 'corestore' {
     }
     /** Cores in memory by discovery key. */
     readonly cores: { get(discoveryKey: string): InnerCore | null }
-    /** Opens and attaches a core that a peer asks for; not covered by semver. */
+    /** Internal API. Opens and attaches a core that a peer requests. */
     _attachMaybe(muxer: object, discoveryKey: Uint8Array): Promise<void>
-    /** Calls `fn` for each core that comes into memory, before it is open. */
+    /** Calls `fn` for each core that is loaded, before it is open. */
     watch(fn: (core: InnerCore) => void): void
     /** Discovery keys of all cores stored. */
     list(): AsyncIterable<Uint8Array>

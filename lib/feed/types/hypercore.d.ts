@@ -3,37 +3,36 @@ declare module 'hypercore' {
     readonly remotePublicKey: Uint8Array
     readonly remoteFork: number
     readonly remoteLength: number
-    /** Blocks held without a gap from block 0. */
+    /** Number of contiguous blocks from block 0. */
     readonly remoteContiguousLength: number
-    /** What follows is not covered by semver; the contract tests hold it. */
+    /** The members from here on are internal API, covered by the contract tests. */
     readonly remoteBitfield: { get(index: number): boolean }
-    /** Requests on their way to it. */
+    /** Number of pending requests to this peer. */
     readonly inflight: number
-    /** Gave something that failed its proof, or could not be stored. */
+    /** Set after a block from this peer failed verification or could not be stored. */
     readonly paused: boolean
     readonly protomux: { readonly drained: boolean }
     readonly channel: { close(): void }
     readonly stream: { readonly publicKey: Uint8Array; destroy(error?: unknown): void }
     readonly removed: boolean
-    /** It sends blocks, and wants some itself. */
     readonly remoteUploading: boolean
     readonly remoteDownloading: boolean
     onrequest(message: BlockMessage): Promise<void>
     oncancel(message: { readonly request: number }): void
-    /** Asks for a block that nobody is asked for; `length` of the core here. */
+    /** Requests a block unless it is already requested. `length` is the local core length. */
     _requestRangeBlock(index: number, length: number): boolean
-    /** Asks for a block whoever else is asked. */
+    /** Requests a block even if it is already requested from another peer. */
     _requestBlock(block: BlockRequest): boolean
     _cancelRequest(request: BlockRequest['inflight'][number]): void
-    /** Asks to be told which blocks around this one the peer has. */
+    /** Subscribes to the peer's availability updates around this block. */
     _maybeWant(index: number, handle: { addWant(): void; removeWant(): void }): void
   }
-  /** What a peer asks for. */
+  /** An incoming request. */
   interface BlockMessage {
     readonly id: number
     readonly block: { readonly index: number } | null
   }
-  /** A block that was asked for; what is late is asked of a second peer. */
+  /** An outgoing request, possibly in flight to several peers. */
   interface BlockRequest {
     readonly index: number
     readonly inflight: { readonly peer: HypercorePeer }[]
@@ -41,28 +40,28 @@ declare module 'hypercore' {
   }
   interface Replicator {
     readonly core: InnerCore
-    /** Sessions that want blocks. */
+    /** Number of downloading sessions. */
     readonly activeSessions: number
     readonly peers: readonly HypercorePeer[]
-    /** Which requests are made twice. */
+    /** Selects requests to duplicate to other peers. */
     hotswaps: {
       add(block: BlockRequest): void
       remove(block: BlockRequest): void
       pick(peer: HypercorePeer): Iterable<BlockRequest>
     }
-    /** Asks the peer for whatever there is to ask. */
+    /** Sends the peer any requests that can be scheduled. */
     updatePeer(peer: HypercorePeer): void
-    /** Blocks that somebody is asked for. */
+    /** Pending block requests. */
     readonly _blocks: { get(index: number): BlockRequest | null }
-    /** Something came, was proved and is stored. */
+    /** Called after received data is verified and stored. */
     _ondata(
       peer: HypercorePeer,
       request: unknown,
       data: { readonly block: { readonly index: number; readonly value: Uint8Array } | null }
     ): void
-    /** Blocks are stored, or gone: all peers are told. */
+    /** Announces stored or cleared blocks to all peers. */
     onhave(start: number, length: number, isGone?: boolean): void
-    /** Between the two, what goes to a peer goes as one message. */
+    /** Batches outgoing messages until `uncork`. */
     cork(): void
     uncork(): void
     detachFrom(muxer: object): void
@@ -85,14 +84,14 @@ declare module 'hypercore' {
     done(): Promise<boolean>
     destroy(): void
   }
-  /** A core in memory, below its sessions; not covered by hypercore's semver. */
+  /** Internal API: the in-memory core shared by its sessions. */
   interface InnerCore {
     /** Null until it is open. */
     readonly header: { readonly manifest: Manifest | null } | null
     readonly replicator: Replicator
     /** Blocks that are stored. */
     readonly bitfield: { get(index: number): boolean }
-    /** Takes a proof in as if a peer had sent it: upgrade or block. False if it brings nothing. */
+    /** Applies an upgrade or block proof as if from a peer. Returns false if it adds nothing. */
     verify(proof: object): Promise<boolean>
     close(): Promise<void>
   }

@@ -1,28 +1,31 @@
+/**
+ * Caps the bytes downloaded per release, so that failing routes cannot drain a node's bandwidth.
+ */
 import { OtaError } from '../../base/errors.ts'
 
-/** Bytes a release may cost, as a share of what it costs at best, in per cent (delta: drain). */
-const budgetShare = 120
+/** The budget as a percentage of the cheapest full download. */
+const budgetPercent = 120
 
 export interface Budget {
   /** Stored bytes of the tree core. */
   readonly treeBytes: number
-  /** Bytes of the solid stream where it is a way for this machine; null where it is none. */
+  /** Size of the solid stream, or null if this node cannot use it. */
   readonly solidBytes: number | null
-  /** Bytes that one patch, chain or stream cost for nothing. */
+  /** Allowance for one failed patch, chain or solid stream. */
   readonly lostBytes: number
 }
 
-/** Block bytes that one release may have stored here, before it is held. */
+/** Maximum block bytes stored for one release before it is put on hold. */
 export function budgetOf({ treeBytes, solidBytes, lostBytes }: Budget): number {
   const best = Math.min(treeBytes, solidBytes ?? treeBytes)
-  return Math.ceil((best * budgetShare) / 100) + lostBytes
+  return Math.ceil((best * budgetPercent) / 100) + lostBytes
 }
 
-/** Whoever drains nodes with ways that fail ends here; the operator or a newer release goes on. */
+/** Holds the release until the operator intervenes or a newer one appears. */
 export function overBudget(limit: number, stored: number): OtaError {
-  const text = `fetch budget: the release has cost ${stored} bytes and may cost ${limit}`
-  return new OtaError('HELD', text, {
+  const message = `fetch budget exceeded: the release has used ${stored} of ${limit} bytes`
+  return new OtaError('HELD', message, {
     facts: { have: stored, need: limit },
-    hint: 'it is held until a newer release; its ways to the bytes contradict each other'
+    hint: 'its download routes are inconsistent; it is held until a newer release'
   })
 }

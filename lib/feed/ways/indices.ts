@@ -7,75 +7,75 @@ import { chainMax, type Step } from '../../artifact/route.ts'
 import type { Artifact, CoreRef } from '../../records/authority/release.ts'
 import type { Fetch } from '../fetch.ts'
 
-/** An index that nobody shows in this time is done without: chunks need none. */
-const withinMs = 10 * SECOND
+/** After this time the download proceeds without the index, which chunks do not need. */
+const timeoutMs = 10 * SECOND
 
-/** What may be wrong with an index, or with who has it; none of it ends a fetch. */
-const passed = ['PATCH_FAILED', 'BAD_TREE', 'LENGTH_EXCEEDED', 'NO_PEERS', 'TIMEOUT'] as const
+/** An invalid or unavailable index does not fail the download. */
+const ignoredCodes = ['PATCH_FAILED', 'BAD_TREE', 'LENGTH_EXCEEDED', 'NO_PEERS', 'TIMEOUT'] as const
 
-interface IndexPorts {
+interface LoaderDeps {
   readonly log: Log
   readonly open: (ref: CoreRef) => Promise<Fetch>
 }
 
-interface Known {
+interface LoaderOptions {
   readonly bases: readonly { readonly treeDigest: Bytes }[]
   readonly others: readonly Artifact[]
   readonly signal: AbortSignal | undefined
 }
 
-/** The indices of patch cores: which ways they offer, one block each. */
+/** Downloads the index blocks of patch cores, which list the available routes. */
 export class Indices {
-  readonly #ports: IndexPorts
-  readonly #known: Known
+  readonly #deps: LoaderDeps
+  readonly #options: LoaderOptions
 
-  constructor(ports: IndexPorts, known: Known) {
-    this.#ports = ports
-    this.#known = known
+  constructor(deps: LoaderDeps, options: LoaderOptions) {
+    this.#deps = deps
+    this.#options = options
   }
 
-  /** Nothing where there is no patch core, or nobody shows it. */
+  /** Returns an empty list if there is no patch core or its index is unavailable. */
   async of({ patch }: Artifact): Promise<readonly IndexItem[]> {
     if (patch === null) return []
     try {
-      const fetch = await this.#ports.open(patch)
-      return decodeIndex(await fetch.block(0, withinMs), patch.blocks)
+      const download = await this.#deps.open(patch)
+      return decodeIndex(await download.block(0, timeoutMs), patch.blocks)
     } catch (error) {
-      this.#known.signal?.throwIfAborted()
-      if (!isOtaError(error) || !passed.some((code) => isOtaError(error, code))) throw error
-      this.#ports.log('index-failed', { code: error.code, message: error.message })
+      this.#options.signal?.throwIfAborted()
+      if (!isOtaError(error) || !ignoredCodes.some((code) => isOtaError(error, code))) throw error
+      this.#deps.log('index-failed', { code: error.code, message: error.message })
       return []
     }
   }
 
-  /** The releases through which a chain leads here; none are looked up if a patch does. */
+  /** Loads the releases that could form a patch chain. Loads none if a direct patch applies. */
   async leadingTo(items: readonly IndexItem[]): Promise<readonly Step[]> {
     const steps: Step[] = []
-    let ends = items
+    let frontier = items
     for (let length = 1; length < chainMax; length += 1) {
-      const from = ends.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
-      if (from.some((digest) => this.#isHere(digest))) break
-      const next = this.#known.others.filter(
-        (one) => isIn(from, one) && !steps.some((step) => isSame(step.artifact, one))
+      const from = frontier.flatMap((item) => (item.kind === 'patch' ? [item.from] : []))
+      if (from.some((digest) => this.#isLocal(digest))) break
+      const next = this.#options.others.filter(
+        (other) => includesTree(from, other) && !steps.some((step) => isSameTree(step.artifact, other))
       )
-      const found = await Promise.all(
+      const loaded = await Promise.all(
         next.map(async (artifact) => ({ artifact, items: await this.of(artifact) }))
       )
-      steps.push(...found)
-      ends = found.flatMap((step) => step.items)
+      steps.push(...loaded)
+      frontier = loaded.flatMap((step) => step.items)
     }
     return steps
   }
 
-  #isHere(digest: Bytes): boolean {
-    return this.#known.bases.some(({ treeDigest }) => equal(treeDigest, digest))
+  #isLocal(digest: Bytes): boolean {
+    return this.#options.bases.some(({ treeDigest }) => equal(treeDigest, digest))
   }
 }
 
-function isIn(digests: readonly Bytes[], { treeDigest }: Artifact): boolean {
+function includesTree(digests: readonly Bytes[], { treeDigest }: Artifact): boolean {
   return digests.some((digest) => equal(digest, treeDigest))
 }
 
-function isSame(a: Artifact, b: Artifact): boolean {
+function isSameTree(a: Artifact, b: Artifact): boolean {
   return equal(a.treeDigest, b.treeDigest)
 }

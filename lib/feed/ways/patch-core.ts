@@ -1,57 +1,55 @@
+/** Reads one route of a patch core as a contiguous byte range. */
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { routeBlockBytes, type IndexItem } from '../../artifact/patch/core-index.ts'
 import type { PatchBytes } from '../../artifact/unpack-patch.ts'
 import type { Fetch } from '../fetch.ts'
 
-/** Where the bytes of a way lie in its patch core. */
+/** Location of a route in its patch core. */
 export type Place = Extract<IndexItem, { kind: 'solid' }>['place']
 
-/** The blocks of one way, in order. */
+/** The block indices of a route, in order. */
 export function blocksAt({ startBlock, bytes }: Place): readonly number[] {
   const count = Math.ceil(bytes / routeBlockBytes)
   return Array.from({ length: count }, (_, i) => startBlock + i)
 }
 
-/** Bytes of some blocks of a way: all are of one size but the last. */
-export function bytesOfBlocks(place: Place, blocks: readonly number[]): number {
-  return blocks.reduce((sum, block) => sum + sizeOf(place, block - place.startBlock), 0)
+/** Total size of some blocks of a route. Only its last block can be short. */
+export function bytesOfBlocks(location: Place, blocks: readonly number[]): number {
+  return blocks.reduce((sum, block) => sum + blockSize(location, block - location.startBlock), 0)
 }
 
-function sizeOf({ bytes }: Place, index: number): number {
+function blockSize({ bytes }: Place, index: number): number {
   return Math.min(routeBlockBytes, bytes - index * routeBlockBytes)
 }
 
-/**
- * One way of a sparse patch core as the bytes it is. All its blocks are asked for before the first
- * is waited for, the one with the header first.
- */
-export async function openRoute(fetch: Fetch, place: Place): Promise<PatchBytes> {
-  const blocks = blocksAt(place)
-  await fetch.ask(blocks, place.bytes / blocks.length)
+/** Requests all blocks of a route, header first, and returns a reader that waits for them. */
+export async function openRoute(download: Fetch, location: Place): Promise<PatchBytes> {
+  const blocks = blocksAt(location)
+  await download.ask(blocks, location.bytes / blocks.length)
   return {
-    size: place.bytes,
-    read: async (offset, size) => await readAt(fetch, place, offset, size)
+    size: location.bytes,
+    read: async (offset, size) => await readAt(download, location, offset, size)
   }
 }
 
-async function readAt(fetch: Fetch, place: Place, offset: number, size: number): Promise<Bytes> {
-  const end = Math.min(place.bytes, offset + size)
+async function readAt(download: Fetch, location: Place, offset: number, size: number): Promise<Bytes> {
+  const end = Math.min(location.bytes, offset + size)
   const bytes = new Uint8Array(Math.max(0, end - offset))
-  for (let at = offset; at < end;) {
-    const index = Math.floor(at / routeBlockBytes)
+  for (let position = offset; position < end;) {
+    const index = Math.floor(position / routeBlockBytes)
     const start = index * routeBlockBytes
-    const block = await fetch.block(place.startBlock + index)
-    const need = sizeOf(place, index)
+    const block = await download.block(location.startBlock + index)
+    const need = blockSize(location, index)
     if (block.byteLength !== need) {
-      const facts = { block: place.startBlock + index, have: block.byteLength, need }
+      const facts = { block: location.startBlock + index, have: block.byteLength, need }
       throw new OtaError('PATCH_FAILED', `a block of the patch is not ${need} bytes long`, {
         facts
       })
     }
-    const piece = block.subarray(at - start, end - start)
-    bytes.set(piece, at - offset)
-    at += piece.byteLength
+    const piece = block.subarray(position - start, end - start)
+    bytes.set(piece, position - offset)
+    position += piece.byteLength
   }
   return bytes
 }

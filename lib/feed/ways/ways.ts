@@ -12,7 +12,7 @@ import { openRoute, type Place } from './patch-core.ts'
 import type { Gauge } from '../progress.ts'
 import { storedBytes, toComeBytes } from './stored.ts'
 
-/** A tree that lies here: what a patch may start from. */
+/** A local tree that can be the base of a patch. */
 export interface LocalTree {
   readonly folder: string
   readonly treeDigest: Bytes
@@ -28,11 +28,11 @@ export interface Wanted {
   readonly signal: AbortSignal | undefined
 }
 
-/** What went wrong with the ways to one tree; kept over tries, so that no way fails twice. */
+/** Route failures for one tree. Kept across attempts so that a bad route is not retried. */
 export interface Failures {
-  /** Ways that gave other bytes than signed. */
+  /** Routes that produced invalid data. */
   readonly wrong: Set<string>
-  /** Bytes they cost. */
+  /** Cost of the largest failed route other than chunks. */
   lostBytes: number
 }
 
@@ -42,190 +42,190 @@ export interface WaysPorts {
   readonly work: TreeWork
   readonly gauge: Gauge
   readonly failures: Failures
-  /** A core opened for this fetch; the same one each time. */
+  /** Opens a core for this download. Repeated calls return the same object. */
   readonly open: (ref: CoreRef) => Promise<Fetch>
-  /** There is no connection at all: then no way is better than another. */
+  /** True without any connection, when switching routes would not help. */
   readonly isAlone: () => boolean
 }
 
-/** Errors after which another way to the same bytes is taken; all others end the fetch. */
-const wrongCodes = [
+/** After these errors the next route is tried. Other errors end the download. */
+const invalidDataCodes = [
   'PATCH_FAILED',
   'BAD_TREE',
   'HASH_MISMATCH',
   'LENGTH_EXCEEDED',
   'UNSUPPORTED'
 ] as const
-const awayCodes = ['NO_PEERS', 'TIMEOUT'] as const
+const unavailableCodes = ['NO_PEERS', 'TIMEOUT'] as const
 
-/** Chunks turned out to cost more than the way after them. */
-class Dearer extends Error {}
+/** Thrown when chunks turn out to cost more than the next route. */
+class CostExceeded extends Error {}
 
 /**
- * The ways to one tree, cheapest first, one down at a time. Chunks are always among them; whatever
- * way it is, the tree in `into` has the signed digest.
+ * Downloads one tree by trying its routes in order of cost. Chunks are always among them. Every
+ * route verifies the result against the signed digest.
  */
 export class Ways {
-  readonly #ports: WaysPorts
-  readonly #wanted: Wanted
+  readonly #deps: WaysPorts
+  readonly #request: Wanted
   readonly #indices: Indices
-  /** Ways that nobody can show now. */
-  readonly #away = new Set<string>()
+  /** Routes that no peer currently serves. */
+  readonly #unavailable = new Set<string>()
 
-  constructor(ports: WaysPorts, wanted: Wanted) {
-    this.#ports = ports
-    this.#wanted = wanted
-    this.#indices = new Indices(ports, wanted)
+  constructor(deps: WaysPorts, request: Wanted) {
+    this.#deps = deps
+    this.#request = request
+    this.#indices = new Indices(deps, request)
   }
 
-  /** Makes the tree, and says which way it came. Throws what the last way threw, or `HELD`. */
+  /** Builds the tree and returns the route used. Throws the last route's error, or `HELD`. */
   async go(): Promise<Route['tag']> {
-    const { artifact, bases, lgwinMax } = this.#wanted
+    const { artifact, bases, lgwinMax } = this.#request
     const local = bases.map(({ treeDigest }) => treeDigest)
     const items = await this.#indices.of(artifact)
     const others = await this.#indices.leadingTo(items)
     const routes = routesOf({ artifact, items, local, others, lgwinMax })
-    let last: unknown = null
-    let left = this.#unlessWrong(await this.#ordered(routes, items))
-    for (let route = left.shift(); route !== undefined; route = left.shift()) {
-      const dearerThan = this.#isGuess(route, items) ? (left[0]?.cost ?? Infinity) : Infinity
-      if (!(await this.#fits(route, items, dearerThan))) {
-        last = overBudget(this.#limit(items), await this.#stored(items))
+    let lastError: unknown = null
+    let remaining = this.#withoutFailed(await this.#ordered(routes, items))
+    for (let route = remaining.shift(); route !== undefined; route = remaining.shift()) {
+      const maxCost = this.#isCostUnknown(route, items) ? (remaining[0]?.cost ?? Infinity) : Infinity
+      if (!(await this.#fitsBudget(route, items, maxCost))) {
+        lastError = overBudget(this.#budget(items), await this.#storedBytes(items))
         continue
       }
       try {
-        await this.#take(route, left.length === 0, dearerThan)
+        await this.#runRoute(route, remaining.length === 0, maxCost)
         return route.tag
       } catch (error) {
-        this.#wanted.signal?.throwIfAborted()
-        if (error instanceof Dearer) left.push(route)
-        else if (!this.#isPassed(route, error)) throw error
+        this.#request.signal?.throwIfAborted()
+        if (error instanceof CostExceeded) remaining.push(route)
+        else if (!this.#canFallBack(route, error)) throw error
         else {
-          last = error
-          await this.#failed(route, error)
-          // delta: after one failed patch or chain no second one.
-          if (isPatched(route)) left = left.filter((one) => !isPatched(one))
+          lastError = error
+          await this.#recordFailure(route, error)
+          // Try at most one patch or chain.
+          if (usesPatch(route)) remaining = remaining.filter((other) => !usesPatch(other))
         }
       }
     }
-    throw last
+    throw lastError
   }
 
-  /** Local trees that no index knows may have most chunks: the head says, and costs little. */
+  /** Prefers chunks to solid if an unlisted local tree may have most. The head tells cheaply. */
   async #ordered(routes: readonly Route[], items: readonly IndexItem[]): Promise<Route[]> {
     const [first, ...rest] = routes
     const chunks = routes.find(({ tag }) => tag === 'chunks')
     if (first?.tag !== 'solid' || chunks === undefined) return [...routes]
-    if (!this.#isGuess(chunks, items)) return [...routes]
+    if (!this.#isCostUnknown(chunks, items)) return [...routes]
     return [chunks, first, ...rest.filter((route) => route !== chunks)]
   }
 
-  #isGuess(route: Route, items: readonly IndexItem[]): boolean {
-    const { bases, reuse } = this.#wanted
+  #isCostUnknown(route: Route, items: readonly IndexItem[]): boolean {
+    const { bases, reuse } = this.#request
     if (route.tag !== 'chunks' || bases.length + reuse.length === 0) return false
     const isKnown = (digest: Bytes): boolean =>
       items.some((item) => item.kind !== 'solid' && equal(item.from, digest))
     return !bases.some(({ treeDigest }) => isKnown(treeDigest))
   }
 
-  #unlessWrong(routes: readonly Route[]): Route[] {
-    const { wrong } = this.#ports.failures
-    const hadPatch = routes.some((route) => isPatched(route) && wrong.has(nameOf(route)))
-    const right = routes.filter(
-      (route) => !wrong.has(nameOf(route)) && !(hadPatch && isPatched(route))
+  #withoutFailed(routes: readonly Route[]): Route[] {
+    const { wrong } = this.#deps.failures
+    const hadPatch = routes.some((route) => usesPatch(route) && wrong.has(routeKey(route)))
+    const usable = routes.filter(
+      (route) => !wrong.has(routeKey(route)) && !(hadPatch && usesPatch(route))
     )
-    // Chunks may fail by a file that changed under them; they are tried again each time.
-    return right.length > 0 ? right : routes.filter(({ tag }) => tag === 'chunks')
+    // Chunks can fail because a local file changed, so they remain the last resort.
+    return usable.length > 0 ? usable : routes.filter(({ tag }) => tag === 'chunks')
   }
 
-  #isPassed(route: Route, error: unknown): boolean {
-    if (wrongCodes.some((code) => isOtaError(error, code))) return true
-    // A chain needs room for its steps; other ways do not.
+  #canFallBack(route: Route, error: unknown): boolean {
+    if (invalidDataCodes.some((code) => isOtaError(error, code))) return true
+    // Only a chain needs extra space, for its intermediate trees.
     if (isOtaError(error, 'NO_SPACE')) return route.tag === 'chain'
-    return awayCodes.some((code) => isOtaError(error, code)) && !this.#ports.isAlone()
+    return unavailableCodes.some((code) => isOtaError(error, code)) && !this.#deps.isAlone()
   }
 
-  async #failed(route: Route, error: unknown): Promise<void> {
+  async #recordFailure(route: Route, error: unknown): Promise<void> {
     if (!isOtaError(error)) return
-    const { failures, log } = this.#ports
-    const isWrong = wrongCodes.some((code) => isOtaError(error, code))
-    if (isWrong) failures.wrong.add(nameOf(route))
-    else this.#away.add(nameOf(route))
+    const { failures, log } = this.#deps
+    const isInvalid = invalidDataCodes.some((code) => isOtaError(error, code))
+    if (isInvalid) failures.wrong.add(routeKey(route))
+    else this.#unavailable.add(routeKey(route))
     if (route.tag !== 'chunks') failures.lostBytes = Math.max(failures.lostBytes, route.cost)
-    const core = toHex(this.#wanted.artifact.tree.key)
+    const core = toHex(this.#request.artifact.tree.key)
     const facts = { core, route: route.tag, code: error.code, message: error.message }
-    log(isWrong && route.tag !== 'chunks' ? 'PATCH_FAILED' : 'way-failed', facts)
+    log(isInvalid && route.tag !== 'chunks' ? 'PATCH_FAILED' : 'way-failed', facts)
   }
 
-  /** delta, budget: what is stored and what this way still costs, against what it may cost. */
-  async #fits(route: Route, items: readonly IndexItem[], costMax: number): Promise<boolean> {
-    const { open, log } = this.#ports
-    const { artifact } = this.#wanted
-    const stored = await this.#stored(items)
+  /** Whether the stored bytes plus the rest of this route fit the download budget. */
+  async #fitsBudget(route: Route, items: readonly IndexItem[], costMax: number): Promise<boolean> {
+    const { open, log } = this.#deps
+    const { artifact } = this.#request
+    const stored = await this.#storedBytes(items)
     const toCome = Math.min(costMax, await toComeBytes(open, artifact, route))
-    const limit = this.#limit(items)
+    const limit = this.#budget(items)
     if (toCome === 0 || stored + toCome <= limit) return true
     log('fetch-budget', { route: route.tag, stored, toCome, limit })
     return false
   }
 
-  async #stored(items: readonly IndexItem[]): Promise<number> {
-    return await storedBytes(this.#ports.open, this.#wanted.artifact, items)
+  async #storedBytes(items: readonly IndexItem[]): Promise<number> {
+    return await storedBytes(this.#deps.open, this.#request.artifact, items)
   }
 
-  #limit(items: readonly IndexItem[]): number {
-    const { artifact, lgwinMax } = this.#wanted
-    const { wrong, lostBytes } = this.#ports.failures
+  #budget(items: readonly IndexItem[]): number {
+    const { artifact, lgwinMax } = this.#request
+    const { wrong, lostBytes } = this.#deps.failures
     const solid = items.find((item) => item.kind === 'solid' && item.place.lgwin <= lgwinMax)
-    // What failed is no way any more: chunks, which never do, may take its place.
-    const isWay = !this.#away.has('solid') && !wrong.has('solid')
-    const solidBytes = solid?.kind === 'solid' && isWay ? solid.place.bytes : null
+    // If the solid stream failed, the budget must allow for chunks instead.
+    const isUsable = !this.#unavailable.has('solid') && !wrong.has('solid')
+    const solidBytes = solid?.kind === 'solid' && isUsable ? solid.place.bytes : null
     return budgetOf({ treeBytes: artifact.tree.bytes, solidBytes, lostBytes })
   }
 
-  async #take(route: Route, isLast: boolean, dearerThan: number): Promise<void> {
-    const { artifact, into, bases } = this.#wanted
-    if (route.tag === 'chunks') await this.#chunks(isLast, dearerThan)
+  async #runRoute(route: Route, isLast: boolean, maxCost: number): Promise<void> {
+    const { artifact, into, bases } = this.#request
+    if (route.tag === 'chunks') await this.#fetchChunks(isLast, maxCost)
     else if (route.tag === 'solid') {
-      await this.#patch(artifact, { place: route.place, from: null, into, isLast, tag: 'solid' })
+      await this.#applyPatch(artifact, { place: route.place, from: null, into, isLast, tag: 'solid' })
     } else {
       const from = bases.find(({ treeDigest }) => equal(treeDigest, route.from))
       if (from === undefined) throw new OtaError('PATCH_FAILED', 'the base of the patch is gone')
-      if (route.tag === 'chain') await this.#chain(route.steps, from)
+      if (route.tag === 'chain') await this.#applyChain(route.steps, from)
       else {
-        await this.#patch(artifact, { place: route.place, from, into, isLast, tag: 'patch' })
+        await this.#applyPatch(artifact, { place: route.place, from, into, isLast, tag: 'patch' })
       }
     }
   }
 
-  async #patch(artifact: Artifact, how: Patching): Promise<void> {
-    const { work, open, gauge } = this.#ports
+  async #applyPatch(artifact: Artifact, step: PatchStep): Promise<void> {
+    const { work, open, gauge: progress } = this.#deps
     if (artifact.patch === null) throw new OtaError('PATCH_FAILED', 'there is no patch core')
-    const fetch = await open(artifact.patch)
-    fetch.isLastWay = how.isLast
-    gauge.onto(how.tag, fetch)
-    const patch = await openRoute(fetch, how.place)
-    gauge.tell()
-    const { from, into } = how
-    await work.unpackPatch({ artifact, patch, from, into, signal: this.#wanted.signal })
+    const download = await open(artifact.patch)
+    download.isLastWay = step.isLast
+    progress.onto(step.tag, download)
+    const patch = await openRoute(download, step.place)
+    progress.tell()
+    const { from, into } = step
+    await work.unpackPatch({ artifact, patch, from, into, signal: this.#request.signal })
   }
 
-  /** Every step is a whole verified tree beside `into`; none is left. */
-  async #chain(steps: readonly Step[], from: LocalTree): Promise<void> {
-    const { disk } = this.#ports
-    const { into } = this.#wanted
+  /** Builds and verifies each intermediate tree next to `into`, and removes them afterwards. */
+  async #applyChain(steps: readonly Step[], from: LocalTree): Promise<void> {
+    const { disk } = this.#deps
+    const { into } = this.#request
     const scratch = `${into}.steps`
     await disk.remove(scratch)
     try {
       let base = from
       for (const [i, { artifact, items }] of steps.entries()) {
-        const item = items.find((one) => one.kind === 'patch' && equal(one.from, base.treeDigest))
+        const item = items.find((other) => other.kind === 'patch' && equal(other.from, base.treeDigest))
         if (item?.kind !== 'patch') {
           throw new OtaError('PATCH_FAILED', 'a step of the chain has no patch')
         }
         const folder = i === steps.length - 1 ? into : `${scratch}/${i}`
-        const how = { place: item.place, from: base, into: folder, isLast: false }
-        await this.#patch(artifact, { ...how, tag: 'chain' })
+        const step = { place: item.place, from: base, into: folder, isLast: false }
+        await this.#applyPatch(artifact, { ...step, tag: 'chain' })
         if (i > 0) await disk.remove(base.folder)
         base = { folder, treeDigest: artifact.treeDigest }
       }
@@ -234,21 +234,21 @@ export class Ways {
     }
   }
 
-  async #chunks(isLast: boolean, dearerThan: number): Promise<void> {
-    const { work, open, gauge } = this.#ports
-    const { artifact, into, bases, reuse, signal } = this.#wanted
+  async #fetchChunks(isLast: boolean, maxCost: number): Promise<void> {
+    const { work, open, gauge: progress } = this.#deps
+    const { artifact, into, bases, reuse, signal } = this.#request
     const { tree } = artifact
-    const fetch = await open(tree)
-    fetch.isLastWay = isLast
-    gauge.onto('chunks', fetch)
+    const download = await open(tree)
+    download.isLastWay = isLast
+    progress.onto('chunks', download)
     const average = tree.bytes / tree.blocks
     await work.unpackTree({
       artifact,
-      readBlock: async (index) => await fetch.block(index),
+      readBlock: async (index) => await download.block(index),
       onNeed: async (needed) => {
-        if (needed.length * average > dearerThan) throw new Dearer('the next way costs less')
-        await fetch.ask(needed, average)
-        gauge.tell()
+        if (needed.length * average > maxCost) throw new CostExceeded('the next route is cheaper')
+        await download.ask(needed, average)
+        progress.tell()
       },
       into,
       reuse: [...bases.map(({ folder }) => folder), ...reuse],
@@ -257,7 +257,7 @@ export class Ways {
   }
 }
 
-interface Patching {
+interface PatchStep {
   readonly tag: 'patch' | 'chain' | 'solid'
   readonly place: Place
   readonly from: LocalTree | null
@@ -265,10 +265,10 @@ interface Patching {
   readonly isLast: boolean
 }
 
-function isPatched({ tag }: Route): boolean {
+function usesPatch({ tag }: Route): boolean {
   return tag === 'patch' || tag === 'chain'
 }
 
-function nameOf(route: Route): string {
-  return isPatched(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
+function routeKey(route: Route): string {
+  return usesPatch(route) && 'from' in route ? `${route.tag} ${toHex(route.from)}` : route.tag
 }
