@@ -1,53 +1,53 @@
 import type { Clock } from '../base/ports.ts'
 
 export interface Rate {
-  /** Tokens at the start and at most. */
+  /** Capacity and initial number of tokens. */
   readonly burst: number
-  /** Tokens per second; asked at each use, because limits shrink with `settle`. */
+  /** Refill rate. A function, because rates scale with the rollout's `settle` time. */
   readonly perSecond: () => number
 }
 
-/** Counts what a peer may do: `burst` at once, then a steady rate. */
+/** A token bucket rate limiter. */
 export class Bucket {
   readonly #clock: Clock
   readonly #rate: Rate
   #tokens: number
-  #atMs: number
+  #refilledMs: number
 
   constructor(clock: Clock, rate: Rate) {
     this.#clock = clock
     this.#rate = rate
     this.#tokens = rate.burst
-    this.#atMs = clock.steadyMs()
+    this.#refilledMs = clock.steadyMs()
   }
 
-  /** Whether `count` tokens were there; they are gone then. */
+  /** Takes `count` tokens if all are available. */
   take(count = 1): boolean {
-    this.#fill()
+    this.#refill()
     if (this.#tokens < count) return false
     this.#tokens -= count
     return true
   }
 
-  /** As many of `count` as are there. */
+  /** Takes up to `count` tokens and returns the number taken. */
   takeSome(count: number): number {
-    this.#fill()
+    this.#refill()
     const taken = Math.min(count, Math.floor(this.#tokens))
     this.#tokens -= taken
     return taken
   }
 
-  /** Milliseconds until `count` tokens (at most the burst) are there. */
+  /** Time until `count` tokens, capped at the burst, are available. */
   waitMs(count = 1): number {
-    this.#fill()
+    this.#refill()
     const missing = Math.max(0, Math.min(count, this.#rate.burst) - this.#tokens)
     return Math.ceil((missing / this.#rate.perSecond()) * 1_000)
   }
 
-  #fill(): void {
+  #refill(): void {
     const nowMs = this.#clock.steadyMs()
-    const gained = ((nowMs - this.#atMs) / 1_000) * this.#rate.perSecond()
+    const gained = ((nowMs - this.#refilledMs) / 1_000) * this.#rate.perSecond()
     this.#tokens = Math.min(this.#rate.burst, this.#tokens + gained)
-    this.#atMs = nowMs
+    this.#refilledMs = nowMs
   }
 }

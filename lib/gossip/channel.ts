@@ -4,12 +4,12 @@ import { inBackground } from '../base/life.ts'
 import { FRAME, type FrameNumber } from '../records/frames/index.ts'
 
 const protocol = 'upswell/gossip/1'
-/** Frames waiting for a slow peer, beyond which evidence is shed. */
-const waitingMax = 256
-/** Beyond this the peer does not read at all and is let go. */
-const stuckMax = 1_024
-/** What the walk repairs later, and so may be shed. */
-const sheddable: ReadonlySet<number> = new Set([
+/** Queue length at which evidence frames are dropped. */
+const dropThreshold = 256
+/** Queue length at which the peer is considered stuck and is disconnected. */
+const maxQueueLength = 1_024
+/** Frames that are safe to drop, because anti-entropy repairs the loss. */
+const droppableFrames: ReadonlySet<number> = new Set([
   FRAME.push,
   FRAME.have,
   FRAME.want,
@@ -18,8 +18,8 @@ const sheddable: ReadonlySet<number> = new Set([
   FRAME.ids
 ])
 
-/** Never throws: a throw in a decoder would take the whole connection along, replication too. */
-const raw: Encoding = {
+/** Passes bytes through. A decoder that threw would close the connection, replication included. */
+const rawEncoding: Encoding = {
   preencode(state, value) {
     state.end += value.byteLength
   },
@@ -35,23 +35,23 @@ const raw: Encoding = {
 }
 
 export interface ChannelEvents {
-  /** HELLO of the peer, not decoded. */
+  /** Receives the peer's encoded HELLO. */
   opened(hello: Bytes): void
   frame(number: FrameNumber, bytes: Bytes): void
-  /** A frame of that many bytes has left. */
+  /** A frame of this size was sent. */
   sent?(bytes: number): void
   closed(): void
-  /** The peer stopped reading, or a handler failed: the connection must go. */
-  broken(why: string): void
+  /** The peer stopped reading or a handler failed. The connection must be closed. */
+  broken(reason: string): void
 }
 
-/** Our channel on one connection: raw frames in and out, back-pressure, no throws. */
+/** The gossip protomux channel on one connection. Handles back-pressure and handler errors. */
 export class Channel {
   readonly #mux: Protomux
   readonly #channel: MuxChannel
   readonly #messages: readonly Message[]
   readonly #events: ChannelEvents
-  readonly #waiting: { readonly number: FrameNumber; readonly bytes: Bytes }[] = []
+  readonly #queue: { readonly number: FrameNumber; readonly bytes: Bytes }[] = []
   #drained = true
 
   private constructor(mux: Protomux, network: Bytes, events: ChannelEvents) {
@@ -60,7 +60,7 @@ export class Channel {
     const channel = mux.createChannel({
       protocol,
       id: network,
-      handshake: raw,
+      handshake: rawEncoding,
       onopen: (hello) => this.#guard(() => events.opened(hello)),
       onclose: () => this.#guard(() => events.closed()),
       ondrain: () => this.#guard(() => this.#flush())
@@ -69,13 +69,13 @@ export class Channel {
     this.#channel = channel
     this.#messages = Object.values(FRAME).map((number) =>
       channel.addMessage({
-        encoding: raw,
+        encoding: rawEncoding,
         onmessage: (bytes) => this.#guard(() => events.frame(number, bytes))
       })
     )
   }
 
-  /** Opens the channel with our HELLO; the caller keeps it to one per connection. */
+  /** Creates the channel, at most once per connection. `sendHello` then opens it. */
   static open(stream: object, network: Bytes, events: ChannelEvents): Channel {
     return new Channel(Protomux.from(stream), network, events)
   }
@@ -84,7 +84,7 @@ export class Channel {
     this.#channel.open(hello)
   }
 
-  /** Channels that the peer opened and nobody wants (flood guard). */
+  /** Number of channels opened by the peer and not paired locally. Used to detect floods. */
   get backlog(): number {
     // oxlint-disable-next-line no-underscore-dangle -- no public way; a contract test holds it
     return this.#mux._remoteBacklog
@@ -100,9 +100,9 @@ export class Channel {
       this.#write(number, bytes)
       return
     }
-    if (this.#waiting.length >= waitingMax && sheddable.has(number)) return
-    if (this.#waiting.length >= stuckMax) return this.#events.broken('peer does not read')
-    this.#waiting.push({ number, bytes })
+    if (this.#queue.length >= dropThreshold && droppableFrames.has(number)) return
+    if (this.#queue.length >= maxQueueLength) return this.#events.broken('peer does not read')
+    this.#queue.push({ number, bytes })
   }
 
   close(): void {
@@ -112,7 +112,7 @@ export class Channel {
   #flush(): void {
     this.#drained = true
     while (this.#drained && !this.closed) {
-      const next = this.#waiting.shift()
+      const next = this.#queue.shift()
       if (next === undefined) return
       this.#write(next.number, next.bytes)
     }
@@ -127,14 +127,14 @@ export class Channel {
     try {
       handler()
     } catch (error) {
-      // Handlers answer bad frames themselves; what arrives here is our own fault.
+      // Handlers deal with bad frames themselves, so this is a local bug.
       this.#events.broken('handler failed')
       inBackground(error)
     }
   }
 }
 
-/** Both ends of a connection know it, nobody else: short ids are made with it. */
+/** Input for the per-connection secret that keys short ids. */
 export function linkKeyInput(handshakeHash: Bytes): Bytes {
   return concat([fromText('upswell/gossip/k'), handshakeHash])
 }

@@ -13,8 +13,8 @@ import type { Spread } from './spread.ts'
 import type { Advice } from './versions/advice.ts'
 import type { Walk } from './walk/walk.ts'
 
-/** What brings evidence or sums it up; statements by id pass from and to everybody. */
-const ofEvidence: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
+/** Ignored from peers whose evidence is not accepted. Statements are exchanged with all peers. */
+const evidenceFrames: ReadonlySet<number> = new Set([FRAME.push, FRAME.have, FRAME.sums, FRAME.ids])
 
 export interface Parts {
   readonly pull: Pull
@@ -30,44 +30,44 @@ export interface Frame {
   readonly bytes: Bytes
 }
 
-/** Decodes a frame of a ready peer and hands it to its part; throws what the codec throws. */
-export function dispatch(parts: Parts, peer: Peer, { number, bytes }: Frame): void {
-  const { pull, spread, walk, exchange, advice, data } = parts
-  if (!peer.heard && ofEvidence.has(number)) return
+/** Decodes a frame from a ready peer and passes it to its handler. Throws decoding errors. */
+export function dispatch(handlers: Parts, peer: Peer, { number, bytes }: Frame): void {
+  const { pull: statements, spread: broadcast, walk: antiEntropy, exchange, advice: versions, data } = handlers
+  if (!peer.heard && evidenceFrames.has(number)) return
   switch (number) {
     case FRAME.push:
-      return spread.push(peer, decodePush(bytes))
+      return broadcast.push(peer, decodePush(bytes))
     case FRAME.have:
-      return spread.have(peer, decodeHave(bytes))
+      return broadcast.have(peer, decodeHave(bytes))
     case FRAME.want:
-      return spread.want(peer, decodeWant(bytes))
+      return broadcast.want(peer, decodeWant(bytes))
     case FRAME.sums:
-      if (walk.sums(peer, decodeSums(bytes))) pull.tell(peer)
+      if (antiEntropy.sums(peer, decodeSums(bytes))) statements.tell(peer)
       return
     case FRAME.buckets:
-      return walk.buckets(peer, decodeBuckets(bytes))
+      return antiEntropy.buckets(peer, decodeBuckets(bytes))
     case FRAME.ids:
-      return walk.ids(peer, decodeIds(bytes))
+      return antiEntropy.ids(peer, decodeIds(bytes))
     case FRAME.exchange:
       return exchange.keys(peer, decodeExchange(bytes))
     case FRAME.auth:
-      return pull.auth(peer, bytes)
+      return statements.auth(peer, bytes)
     case FRAME.heads:
-      pull.heads(peer, decodeHeads(bytes))
-      return walk.answered(peer)
+      statements.heads(peer, decodeHeads(bytes))
+      return antiEntropy.answered(peer)
     case FRAME.authIds:
-      return pull.ids(peer, decodeAuthIds(bytes))
+      return statements.ids(peer, decodeAuthIds(bytes))
     case FRAME.authWant:
-      return pull.wanted(peer, decodeAuthWant(bytes))
+      return statements.wanted(peer, decodeAuthWant(bytes))
     case FRAME.runs:
-      return advice.runs(peer, decodeRuns(bytes))
+      return versions.runs(peer, decodeRuns(bytes))
     case FRAME.behind:
-      return advice.behind(peer, decodeBehind(bytes))
+      return versions.behind(peer, decodeBehind(bytes))
     case FRAME.data:
       return data.told(peer, decodeData(bytes))
     case FRAME.bye:
     case FRAME.proof:
-      // Handled before a peer is ready, by `links`.
+      // Handled by `ConnectionManager`.
       return
   }
 }

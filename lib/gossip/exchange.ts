@@ -8,13 +8,13 @@ import type { Peer } from './peer.ts'
 import { pick, shed } from './pick.ts'
 import type { Hub } from './ports.ts'
 
-/** Outbound connections below which keys of others are asked for and dialled. */
-const outboundLeast = 12
+/** Below this many outbound connections, the node requests and dials more keys. */
+const minOutbound = 12
 /** Keys kept in memory for a later dial. */
-const viewMax = 256
-const dialsAtOnce = 4
+const maxKnownKeys = 256
+const maxConcurrentDials = 4
 const dialEveryMs = 10 * SECOND
-const dialMs = 15 * SECOND
+const dialTimeoutMs = 15 * SECOND
 
 export interface Dials {
   dial(key: Bytes): void
@@ -23,46 +23,46 @@ export interface Dials {
 
 export interface ExchangeOptions {
   readonly peers: () => readonly Peer[]
-  /** False: keys alone reach nobody, as without any DHT. */
+  /** False if peers cannot be dialled by key alone, as when there is no DHT. */
   readonly dials: boolean
 }
 
-/** Peer keys from peers, so that nodes that start together do not hang on one. */
+/** Exchanges peer keys, so that nodes that start together do not all depend on one peer. */
 export class Exchange {
-  readonly #hub: Hub
+  readonly #context: Hub
   readonly #swarm: Dials
   readonly #options: ExchangeOptions
-  readonly #view = new Map<string, Bytes>()
+  readonly #knownKeys = new Map<string, Bytes>()
   readonly #buckets = new Map<Peer, Bucket>()
   readonly #dialling = new Map<string, () => void>()
-  readonly #later: Later
+  readonly #timers: Later
 
-  constructor(hub: Hub, swarm: Dials, options: ExchangeOptions) {
-    this.#hub = hub
+  constructor(context: Hub, swarm: Dials, options: ExchangeOptions) {
+    this.#context = context
     this.#swarm = swarm
     this.#options = options
-    this.#later = new Later(hub.clock)
+    this.#timers = new Later(context.clock)
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     for (const cancel of this.#dialling.values()) cancel()
     this.#dialling.clear()
   }
 
   joined(peer: Peer): void {
-    this.#buckets.set(peer, new Bucket(this.#hub.clock, { burst: 2, perSecond: () => 0.1 }))
-    if (this.#lacks()) peer.send(FRAME.exchange, encodeExchange([]))
+    this.#buckets.set(peer, new Bucket(this.#context.clock, { burst: 2, perSecond: () => 0.1 }))
+    if (this.#needsPeers()) peer.send(FRAME.exchange, encodeExchange([]))
   }
 
   left(peer: Peer): void {
     this.#buckets.delete(peer)
-    if (this.#lacks()) this.#dialLater(0)
+    if (this.#needsPeers()) this.#scheduleDial(0)
   }
 
   /**
-   * Dials `count` keys of the view at random, however many peers there are, and asks all of these
-   * for more keys: whoever knows only each other must hear of somebody else (S37).
+   * Asks all peers for more keys and dials `count` known ones at random, regardless of the current
+   * peer count. This helps an isolated group find the rest of the network (S37).
    */
   reachOut(count: number): void {
     for (const peer of this.#options.peers()) {
@@ -71,51 +71,51 @@ export class Exchange {
     if (this.#options.dials) this.#dialSome(count)
   }
 
-  /** PX of a peer; none asks for some. */
+  /** Handles PX. An empty list is a request for keys. */
   keys(peer: Peer, keys: readonly Bytes[]): void {
     if (this.#buckets.get(peer)?.take() !== true) return
-    if (keys.length === 0) return this.#answer(peer)
+    if (keys.length === 0) return this.#sendKeys(peer)
     if (!this.#options.dials) return
     for (const key of keys) {
-      this.#view.set(toHex(key), key)
-      shed(this.#view, viewMax)
+      this.#knownKeys.set(toHex(key), key)
+      shed(this.#knownKeys, maxKnownKeys)
     }
-    this.#dialLater(this.#hub.dice.next() * SECOND)
+    this.#scheduleDial(this.#context.dice.next() * SECOND)
   }
 
-  #answer(peer: Peer): void {
+  #sendKeys(peer: Peer): void {
     const others = this.#options.peers().filter((other) => other.ready && other !== peer)
-    const keys = pick(this.#hub.dice, others, exchangeMax).map(({ key }) => key)
+    const keys = pick(this.#context.dice, others, exchangeMax).map(({ key }) => key)
     if (keys.length > 0) peer.send(FRAME.exchange, encodeExchange(keys))
   }
 
-  #lacks(): boolean {
+  #needsPeers(): boolean {
     const outbound = this.#options.peers().filter((peer) => peer.outbound && peer.ready)
-    return this.#options.dials && outbound.length < outboundLeast
+    return this.#options.dials && outbound.length < minOutbound
   }
 
-  #dialLater(delayMs: number): void {
-    this.#later.once('dial', delayMs, () => this.#dial())
+  #scheduleDial(delayMs: number): void {
+    this.#timers.once('dial', delayMs, () => this.#dial())
   }
 
   #dial(): void {
-    if (!this.#lacks()) return
-    this.#dialSome(dialsAtOnce - this.#dialling.size)
-    if (this.#view.size > 0) this.#dialLater(dialEveryMs)
+    if (!this.#needsPeers()) return
+    this.#dialSome(maxConcurrentDials - this.#dialling.size)
+    if (this.#knownKeys.size > 0) this.#scheduleDial(dialEveryMs)
   }
 
   #dialSome(count: number): void {
     const connected = new Set(this.#options.peers().map(({ key }) => toHex(key)))
-    const free = [...this.#view.keys()].filter(
+    const candidates = [...this.#knownKeys.keys()].filter(
       (name) => !connected.has(name) && !this.#dialling.has(name)
     )
-    for (const name of pick(this.#hub.dice, free, count)) {
-      const key = this.#view.get(name)
-      // A key that is fresh per boot is worth one try.
-      this.#view.delete(name)
+    for (const name of pick(this.#context.dice, candidates, count)) {
+      const key = this.#knownKeys.get(name)
+      // Keys change on every boot, so each is tried only once.
+      this.#knownKeys.delete(name)
       if (key === undefined) continue
       this.#swarm.dial(key)
-      const cancel = this.#hub.clock.after(dialMs, () => {
+      const cancel = this.#context.clock.after(dialTimeoutMs, () => {
         this.#dialling.delete(name)
         this.#swarm.forget(key)
       })

@@ -1,22 +1,22 @@
 import { SECOND } from '../base/units.ts'
 
 /**
- * How far a statement goes from each node that takes it. Simulated for 10,000 to a million nodes
- * (`npm run bench:scale`): five pushes and six short ids reach all but a few in ten thousand, and
- * anti-entropy finds these.
+ * Broadcast parameters. In simulations of 10,000 to a million nodes (`npm run bench:scale`), five
+ * pushes and six announcements reach all but a few nodes in ten thousand. Anti-entropy covers the
+ * rest.
  */
 export const FANOUT = {
-  /** Eager statements: peers that get them at once, and peers that hear of them. */
+  /** Eager items are pushed to `eagerPush` peers and announced to `eagerHave` more. */
   eagerPush: 5,
   eagerHave: 6,
-  /** Lazy ones are never pushed on, only named. */
+  /** Lazy items are only announced. */
   lazyHave: 8,
-  /** Peers to which an author pushes. */
+  /** Number of peers to which the author pushes an item. */
   ownPush: 8,
-  /** Short ids are gathered that long. */
+  /** Batching delay for announcements. */
   flushMs: SECOND,
-  /** Pushes are gathered that long. */
+  /** Batching delay for pushes. */
   gatherMs: 5,
-  /** Pause between asking one peer and the next. */
+  /** Delay between requests to successive peers. */
   askEveryMs: 25
 } as const

@@ -1,34 +1,33 @@
 import type { Clock } from '../base/ports.ts'
 
-/** Timers that end with their owner. */
+/** A set of timers that are cancelled together on `close`. */
 export class Later {
   readonly #clock: Clock
   readonly #cancels = new Map<string, () => void>()
-  #count = 0
+  #nextId = 0
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** One timer per purpose: asking twice does not run it twice. */
-  once(purpose: string, delayMs: number, fn: () => void): void {
-    if (this.#cancels.has(purpose)) return
+  /** Starts a named timer, unless one with this name is pending. */
+  once(name: string, delayMs: number, fn: () => void): void {
+    if (this.#cancels.has(name)) return
     const cancel = this.#clock.after(delayMs, () => {
-      this.#cancels.delete(purpose)
+      this.#cancels.delete(name)
       fn()
     })
-    this.#cancels.set(purpose, cancel)
+    this.#cancels.set(name, cancel)
   }
 
-  /** One more timer. */
+  /** Starts an unnamed timer. */
   after(delayMs: number, fn: () => void): void {
-    this.once(`${this.#count++}`, delayMs, fn)
+    this.once(`${this.#nextId++}`, delayMs, fn)
   }
 
-  /** The timer of that purpose is not needed any more. */
-  cancel(purpose: string): void {
-    this.#cancels.get(purpose)?.()
-    this.#cancels.delete(purpose)
+  cancel(name: string): void {
+    this.#cancels.get(name)?.()
+    this.#cancels.delete(name)
   }
 
   close(): void {

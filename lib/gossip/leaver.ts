@@ -2,10 +2,9 @@ import { peersOutMax } from '../base/limits.ts'
 import type { Dice } from '../base/ports.ts'
 import { pick } from './pick.ts'
 
-/** So many peers of our choice, and others wait for a place: hyperswarm dials no more by lookup. */
-const fullAt = peersOutMax - 4
+/** With this many outbound peers, hyperswarm stops dialling lookup results. */
+const outboundLimit = peersOutMax - 4
 
-/** What is looked at in a peer. */
 interface Candidate {
   readonly outbound: boolean
   readonly ready: boolean
@@ -13,20 +12,20 @@ interface Candidate {
 }
 
 /**
- * Whose place goes to somebody else, of the peers that we dialled; null: nobody's. A connection
- * lasts as long as both ends like, so whoever fills a topic once would keep our places for ever
- * (S37): `isDue`, once an hour, one of them goes. Where slots are proved (`hasSlot`: we hold one),
- * half of our choice must hold one too; until then a stranger goes at each look.
+ * Picks an outbound peer to disconnect, or null. Without rotation, an attacker who floods the topic
+ * once could keep all outbound connections forever (S37), so one is dropped each hour (`isDue`). If
+ * this node is a member (`hasSlot`), each call drops a non-member until at least half of the
+ * outbound peers are members.
  */
 export function leaverOf<P extends Candidate>(
-  dice: Dice,
+  random: Dice,
   peers: readonly P[],
   { isDue, hasSlot }: { readonly isDue: boolean; readonly hasSlot: boolean }
 ): P | null {
-  const chosen = peers.filter(({ outbound, ready }) => outbound && ready)
-  if (chosen.length < fullAt) return null
-  const strangers = chosen.filter(({ member }) => member === null)
-  const isCrowded = hasSlot && 2 * strangers.length > chosen.length
-  const [leaver] = pick(dice, isCrowded ? strangers : isDue ? chosen : [], 1)
-  return leaver ?? null
+  const dialled = peers.filter(({ outbound, ready }) => outbound && ready)
+  if (dialled.length < outboundLimit) return null
+  const nonMembers = dialled.filter(({ member }) => member === null)
+  const hasTooFewMembers = hasSlot && 2 * nonMembers.length > dialled.length
+  const [selected] = pick(random, hasTooFewMembers ? nonMembers : isDue ? dialled : [], 1)
+  return selected ?? null
 }

@@ -17,23 +17,23 @@ import type { Hub } from './ports.ts'
 import { bothCertified, judge, show, type Credential } from './proof.ts'
 import { subnetOf } from './subnet.ts'
 
-/** Connections of one /24 or /48, private addresses apart. */
+/** Connection limit per public /24 or /48. */
 const perSubnetMax = 4
-/** Refused connections that are told why at one time; the rest is cut. */
+/** Limit on concurrent graceful refusals. Further connections are simply closed. */
 const refusingMax = 16
-const greetMs = 10 * SECOND
-const proveMs = 5 * SECOND
-const sayMs = 200
-const guardEveryMs = 500
-/** Channels that a peer opens and nobody wants: protomux would queue them without end. */
+const helloTimeoutMs = 10 * SECOND
+const proofTimeoutMs = 5 * SECOND
+const flushDelayMs = 200
+const backlogCheckIntervalMs = 500
+/** Limit on unpaired channels per peer, which protomux would otherwise queue without bound. */
 const backlogMax = 256
 
 export interface LinkOptions {
-  /** Versions of the channel spoken here. */
+  /** Range of supported protocol versions. */
   readonly low: number
   readonly high: number
   readonly inboundMax: number
-  /** The connections are an app's: our channel may go, the connection stays. */
+  /** The connections belong to an app, so only the gossip channel may be closed. */
   readonly guest: boolean
   readonly hello: () => Hello
   readonly credential: Credential | null
@@ -42,46 +42,46 @@ export interface LinkOptions {
 export interface LinkEvents {
   ready(peer: Peer): void
   left(peer: Peer): void
-  /** A frame of a ready peer; an `OtaError` thrown here is counted as a reject. */
+  /** A frame from a ready peer. Throwing an `OtaError` counts as a rejection. */
   frame(peer: Peer, number: FrameNumber, bytes: Bytes): void
-  /** The peer proved a slot. */
+  /** The peer proved its membership. */
   member(peer: Peer, membership: Bytes): void
   /** The stream may replicate now. */
   stream(stream: Connection, peer: Peer): void
 }
 
-/** Connections from the handshake to the end: who is let in, greeted, proven, cut. */
+/** Manages the lifecycle of connections: admission, HELLO, membership proof and disconnection. */
 export class Links {
-  readonly #hub: Hub
+  readonly #context: Hub
   readonly #options: LinkOptions
   readonly #events: LinkEvents
   readonly #peers = new Map<string, { readonly peer: Peer; readonly stream: Connection }>()
   readonly #bans: Bans
-  readonly #later: Later
+  readonly #timers: Later
   #refusing = 0
   #closed = false
 
-  constructor(hub: Hub, options: LinkOptions, events: LinkEvents) {
-    this.#hub = hub
+  constructor(context: Hub, options: LinkOptions, events: LinkEvents) {
+    this.#context = context
     this.#options = options
     this.#events = events
-    this.#bans = new Bans(hub.clock)
-    this.#later = new Later(hub.clock)
-    this.#guard()
+    this.#bans = new Bans(context.clock)
+    this.#timers = new Later(context.clock)
+    this.#scheduleBacklogCheck()
   }
 
   get peers(): readonly Peer[] {
     return [...this.#peers.values()].map(({ peer }) => peer)
   }
 
-  /** Streams that may replicate, for a listener that comes late. */
+  /** The streams currently allowed to replicate. */
   get streams(): readonly { readonly peer: Peer; readonly stream: Connection }[] {
     return [...this.#peers.values()].filter(({ peer }) => this.#mayReplicate(peer))
   }
 
   close(): void {
     this.#closed = true
-    this.#later.close()
+    this.#timers.close()
     for (const { peer } of this.#peers.values()) {
       peer.bye(BYE.leaving, 0, this.#options)
       peer.phase = 'closed'
@@ -89,10 +89,10 @@ export class Links {
     }
   }
 
-  /** An authenticated stream of the swarm. */
+  /** Handles a new authenticated swarm connection. */
   accept(stream: Connection): void {
     const key = copy(stream.remotePublicKey)
-    stream.on('error', ({ message }) => this.#hub.log('gossip-connection', { error: message }))
+    stream.on('error', ({ message }) => this.#context.log('gossip-connection', { error: message }))
     if (this.#closed || this.#bans.has(key)) return this.#hangUp(stream)
     const host = stream.rawStream?.remoteHost ?? ''
     const port = stream.rawStream?.remotePort ?? 0
@@ -102,81 +102,78 @@ export class Links {
     const refused = !stream.isInitiator && this.#isFull(host)
     const { guest } = this.#options
     if (refused && (guest || this.#refusing >= refusingMax)) return this.#hangUp(stream)
-    const channel = Channel.open(stream, this.#hub.network, {
-      opened: (hello) => this.#greeted(stream, peer, hello),
-      frame: (number, bytes) => this.#frame(stream, peer, number, bytes),
+    const channel = Channel.open(stream, this.#context.network, {
+      opened: (hello) => this.#onHello(stream, peer, hello),
+      frame: (number, bytes) => this.#onFrame(stream, peer, number, bytes),
       sent: (bytes) => {
-        this.#hub.traffic.framesOut += 1
-        this.#hub.traffic.bytesOut += bytes
+        this.#context.traffic.framesOut += 1
+        this.#context.traffic.bytesOut += bytes
       },
-      closed: () => (guest ? this.#leave(peer) : this.#ended(peer)),
-      broken: (why) => this.#cut(peer, why)
+      closed: () => (guest ? this.#detach(peer) : this.#onChannelEnd(peer)),
+      broken: (reason) => this.#abort(peer, reason)
     })
     const { isInitiator: outbound, handshakeHash } = stream
     const peer = new Peer(
       { key, outbound, host, port, handshakeHash: copy(handshakeHash) },
       channel,
-      () => (guest ? this.#leave(peer) : stream.destroy())
+      () => (guest ? this.#detach(peer) : stream.destroy())
     )
     if (refused) return this.#refuse(stream, peer)
     this.#peers.set(name, { peer, stream })
     stream.on('close', () => {
-      this.#ended(peer)
+      this.#onChannelEnd(peer)
       peer.phase = 'closed'
       if (this.#peers.get(name)?.peer === peer) this.#peers.delete(name)
     })
     channel.greet(encodeHello(this.#options.hello()))
-    if (!guest && this.#hub.authority.access() === 'any') this.#events.stream(stream, peer)
-    this.#later.after(greetMs, () => {
-      if (peer.phase === 'greeting') this.#cut(peer, 'no hello')
+    if (!guest && this.#context.authority.access() === 'any') this.#events.stream(stream, peer)
+    this.#timers.after(helloTimeoutMs, () => {
+      if (peer.phase === 'greeting') this.#abort(peer, 'no hello')
     })
   }
 
   /**
-   * Sends away half of those who dialled us, rounded up and drawn at random: whoever came to
-   * surround us has filled these places, and others may have found them taken (S37).
+   * Disconnects a random half of the inbound peers, rounded up, in case an eclipse attacker has
+   * filled those slots (S37).
    */
   shedInbound(): number {
     const inbound = this.peers.filter(({ outbound, phase }) => !outbound && phase !== 'closed')
-    const shed = pick(this.#hub.dice, inbound, Math.ceil(inbound.length / 2))
-    for (const peer of shed) this.#dismiss(peer, BYE.full, 60)
-    return shed.length
+    const dropped = pick(this.#context.dice, inbound, Math.ceil(inbound.length / 2))
+    for (const peer of dropped) this.#disconnect(peer, BYE.full, 60)
+    return dropped.length
   }
 
-  /**
-   * Gives the place of one peer that we dialled to whoever waits for one, once an hour (`isDue`),
-   * and at each call while strangers crowd a node that has a slot. An app's connections stay.
-   */
+  /** May disconnect one outbound peer; see `pickPeerToRotate`. Does nothing on an app's swarm. */
   turnOver(isDue: boolean): void {
     const { guest, credential } = this.#options
     const hasSlot = credential !== null
-    const leaver = guest ? null : leaverOf(this.#hub.dice, this.peers, { isDue, hasSlot })
-    if (leaver === null) return
-    this.#hub.log('gossip-turn', { peer: leaver.label, isMember: leaver.member !== null })
-    this.#dismiss(leaver, BYE.leaving, HOUR / SECOND)
+    const peer = guest ? null : leaverOf(this.#context.dice, this.peers, { isDue, hasSlot })
+    if (peer === null) return
+    this.#context.log('gossip-turn', { peer: peer.label, isMember: peer.member !== null })
+    this.#disconnect(peer, BYE.leaving, HOUR / SECOND)
   }
 
-  /** Says goodbye to these: they know us by a key that is given up. */
+  /** Disconnects peers that know this node by a swarm key it is giving up. */
   leave(peers: readonly Peer[]): void {
-    for (const peer of peers) this.#dismiss(peer, BYE.leaving, 0)
+    for (const peer of peers) this.#disconnect(peer, BYE.leaving, 0)
   }
 
-  /** Counts a reject; the third in ten minutes bans for an hour (S114). */
-  fault(peer: Peer, why: string): void {
-    this.#hub.log('gossip-reject', { peer: peer.label, why })
+  /** Records a rejection. The third in ten minutes bans the peer for an hour (S114). */
+  fault(peer: Peer, reason: string): void {
+    this.#context.log('gossip-reject', { peer: peer.label, why: reason })
     if (!this.#bans.reject(peer.key)) return
     if (peer.member !== null) this.#bans.ban(peer.member)
-    this.#dismiss(peer, BYE.banned, HOUR / SECOND)
+    this.#disconnect(peer, BYE.banned, HOUR / SECOND)
   }
 
-  /** On a swarm of our own the connection goes; on an app's it is the app's. */
+  /** Closes the connection unless it belongs to an app. */
   #hangUp(stream: Connection): void {
     if (!this.#options.guest) stream.destroy()
   }
 
-  /** Our part of an app's connection is over. */
-  #leave(peer: Peer): void {
-    this.#ended(peer)
+  /** Ends gossip on an app's connection and leaves the connection open. */
+  #detach(peer: Peer): void {
+    this.#onChannelEnd(peer)
     peer.phase = 'closed'
     peer.channel.close()
     const name = toHex(peer.key)
@@ -191,7 +188,7 @@ export class Links {
     return this.peers.filter((peer) => subnetOf(peer.host) === subnet).length >= perSubnetMax
   }
 
-  /** Names others to go to, says that we are full, and hangs up (S86). */
+  /** Suggests other peers, reports that this node is full, and disconnects (S86). */
   #refuse(stream: Connection, peer: Peer): void {
     this.#refusing += 1
     stream.on('close', () => {
@@ -199,13 +196,13 @@ export class Links {
     })
     peer.phase = 'closed'
     peer.channel.greet(encodeHello(this.#options.hello()))
-    const others = pick(this.#hub.dice, this.peers, exchangeMax)
+    const others = pick(this.#context.dice, this.peers, exchangeMax)
     peer.send(FRAME.exchange, encodeExchange(others.map(({ key }) => key)))
     peer.bye(BYE.full, 60, this.#options)
-    this.#later.after(5 * sayMs, () => stream.destroy())
+    this.#timers.after(5 * flushDelayMs, () => stream.destroy())
   }
 
-  #greeted(stream: Connection, peer: Peer, bytes: Bytes): void {
+  #onHello(stream: Connection, peer: Peer, bytes: Bytes): void {
     if (peer.phase !== 'greeting') return
     const { low, high, credential } = this.#options
     let hello: Hello
@@ -213,51 +210,51 @@ export class Links {
       hello = decodeHello(bytes)
     } catch (error) {
       if (!isOtaError(error)) throw error
-      return this.#cut(peer, error.message)
+      return this.#abort(peer, error.message)
     }
-    if (hello.low > hello.high) return this.#cut(peer, 'hello: lowest version above highest')
+    if (hello.low > hello.high) return this.#abort(peer, 'hello: lowest version above highest')
     peer.hello = hello
     peer.heads = { trustVersion: hello.trustVersion, digest: hello.digest }
-    peer.tellsTime(hello.clockS * SECOND, this.#hub.clock)
+    peer.tellsTime(hello.clockS * SECOND, this.#context.clock)
     peer.running = hello.running
     peer.version = Math.min(high, hello.high)
-    if (peer.version < Math.max(low, hello.low)) return this.#apart(peer, hello)
+    if (peer.version < Math.max(low, hello.low)) return this.#onVersionMismatch(peer, hello)
     if (peer.outbound && bothCertified(peer, credential)) show(peer, credential)
-    if (this.#hub.authority.access() === 'any') return this.#welcome(stream, peer)
+    if (this.#context.authority.access() === 'any') return this.#markReady(stream, peer)
     peer.phase = 'proving'
-    this.#later.after(proveMs, () => {
-      if (peer.phase === 'proving') this.#dismiss(peer, BYE.members, HOUR / SECOND)
+    this.#timers.after(proofTimeoutMs, () => {
+      if (peer.phase === 'proving') this.#disconnect(peer, BYE.members, HOUR / SECOND)
     })
   }
 
-  /** S79: no common version ends this channel only; bytes go on. */
-  #apart(peer: Peer, hello: Hello): void {
+  /** Without a common version only the gossip channel closes; replication continues (S79). */
+  #onVersionMismatch(peer: Peer, hello: Hello): void {
     const { low, high } = this.#options
     const { low: peerLow, high: peerHigh } = hello
     const code: Code = 'PROTOCOL_RANGE'
-    this.#hub.log('gossip-version', { code, peer: peer.label, low, high, peerLow, peerHigh })
+    this.#context.log('gossip-version', { code, peer: peer.label, low, high, peerLow, peerHigh })
     peer.bye(BYE.version, HOUR / SECOND, this.#options)
     peer.phase = 'apart'
-    this.#later.after(sayMs, () => peer.channel.close())
-    if (this.#hub.authority.access() === 'members') this.#dismiss(peer, BYE.members, 0)
+    this.#timers.after(flushDelayMs, () => peer.channel.close())
+    if (this.#context.authority.access() === 'members') this.#disconnect(peer, BYE.members, 0)
   }
 
-  #welcome(stream: Connection, peer: Peer): void {
+  #markReady(stream: Connection, peer: Peer): void {
     const proven = peer.phase === 'proving'
     peer.phase = 'ready'
     if (proven || this.#options.guest) this.#events.stream(stream, peer)
     this.#events.ready(peer)
   }
 
-  #frame(stream: Connection, peer: Peer, number: FrameNumber, bytes: Bytes): void {
-    this.#hub.traffic.framesIn += 1
-    this.#hub.traffic.bytesIn += bytes.byteLength
-    peer.heardAt(this.#hub.clock)
+  #onFrame(stream: Connection, peer: Peer, number: FrameNumber, bytes: Bytes): void {
+    this.#context.traffic.framesIn += 1
+    this.#context.traffic.bytesIn += bytes.byteLength
+    peer.heardAt(this.#context.clock)
     if (bytes.byteLength > frameBytesMax)
-      return this.#cut(peer, `frame of ${bytes.byteLength} bytes`)
+      return this.#abort(peer, `frame of ${bytes.byteLength} bytes`)
     try {
-      if (number === FRAME.bye && peer.phase !== 'closed') return this.#bye(peer, bytes)
-      if (number === FRAME.proof) return this.#proof(stream, peer, bytes)
+      if (number === FRAME.bye && peer.phase !== 'closed') return this.#onBye(peer, bytes)
+      if (number === FRAME.proof) return this.#onProof(stream, peer, bytes)
       if (peer.ready) this.#events.frame(peer, number, bytes)
     } catch (error) {
       if (!isOtaError(error)) throw error
@@ -265,58 +262,58 @@ export class Links {
     }
   }
 
-  #proof(stream: Connection, peer: Peer, bytes: Bytes): void {
+  #onProof(stream: Connection, peer: Peer, bytes: Bytes): void {
     if ((peer.phase !== 'ready' && peer.phase !== 'proving') || peer.member !== null) return
     const { credential } = this.#options
-    const answer = judge(this.#hub, peer, bytes)
-    if (answer.tag === 'false') return this.fault(peer, `cert: ${answer.why}`)
-    if (answer.tag === 'stranger') return
-    if (this.#bans.has(answer.key)) return this.#dismiss(peer, BYE.banned, HOUR / SECOND)
-    peer.member = answer.key
-    // Only a peer that showed one is shown ours (S113).
+    const result = judge(this.#context, peer, bytes)
+    if (result.tag === 'false') return this.fault(peer, `cert: ${result.why}`)
+    if (result.tag === 'stranger') return
+    if (this.#bans.has(result.key)) return this.#disconnect(peer, BYE.banned, HOUR / SECOND)
+    peer.member = result.key
+    // Reveal our certificate only after the peer has presented one (S113).
     if (!peer.shown && bothCertified(peer, credential)) show(peer, credential)
-    if (peer.phase === 'proving' && peer.shown) this.#welcome(stream, peer)
-    this.#events.member(peer, answer.membership)
+    if (peer.phase === 'proving' && peer.shown) this.#markReady(stream, peer)
+    this.#events.member(peer, result.membership)
   }
 
-  #bye(peer: Peer, bytes: Bytes): void {
+  #onBye(peer: Peer, bytes: Bytes): void {
     const { reason, low, high } = decodeBye(bytes)
-    this.#hub.log('gossip-bye', { peer: peer.label, reason, low, high })
+    this.#context.log('gossip-bye', { peer: peer.label, reason, low, high })
     if (reason !== BYE.version) return peer.destroy()
-    this.#ended(peer)
+    this.#onChannelEnd(peer)
   }
 
-  /** The channel is over, the connection perhaps not. */
-  #ended(peer: Peer): void {
+  /** Marks the channel as ended. The connection may still be open. */
+  #onChannelEnd(peer: Peer): void {
     if (peer.phase === 'closed' || peer.phase === 'apart') return
     const wasReady = peer.ready
     peer.phase = 'apart'
     if (wasReady) this.#events.left(peer)
   }
 
-  #dismiss(peer: Peer, reason: number, retryAfterS: number): void {
+  #disconnect(peer: Peer, reason: number, retryAfterS: number): void {
     peer.bye(reason, retryAfterS, this.#options)
-    this.#ended(peer)
+    this.#onChannelEnd(peer)
     peer.phase = 'closed'
-    this.#later.after(sayMs, () => peer.destroy())
+    this.#timers.after(flushDelayMs, () => peer.destroy())
   }
 
-  #cut(peer: Peer, why: string): void {
-    this.#hub.log('gossip-cut', { peer: peer.label, why })
+  #abort(peer: Peer, reason: string): void {
+    this.#context.log('gossip-cut', { peer: peer.label, why: reason })
     peer.destroy()
   }
 
   #mayReplicate({ phase }: Peer): boolean {
     if (phase === 'ready' || this.#options.guest) return phase === 'ready'
-    return phase !== 'closed' && this.#hub.authority.access() === 'any'
+    return phase !== 'closed' && this.#context.authority.access() === 'any'
   }
 
-  #guard(): void {
-    this.#later.once('guard', guardEveryMs, () => {
+  #scheduleBacklogCheck(): void {
+    this.#timers.once('guard', backlogCheckIntervalMs, () => {
       for (const { peer } of this.#peers.values()) {
-        if (peer.channel.backlog > backlogMax) this.#cut(peer, 'opens channels without end')
+        if (peer.channel.backlog > backlogMax) this.#abort(peer, 'too many unpaired channels')
       }
-      this.#guard()
+      this.#scheduleBacklogCheck()
     })
   }
 }

@@ -1,3 +1,4 @@
+/** The dependencies, options and peer snapshot of `GossipNetwork`. */
 import type { Bytes } from '../base/bytes.ts'
 import type { EvidencePool } from '../crowd/ports.ts'
 import type { Running } from '../records/frames/hello.ts'
@@ -15,60 +16,59 @@ export interface WirePorts {
 
 export interface WireOptions {
   readonly network: Bytes
-  /** Swarm key to keep over restarts; null: a fresh one per boot. */
+  /** A persistent swarm key, or null for a new one on each boot. */
   readonly keyPair: KeyPair | null
-  /** Fixed UDP port; null: any. */
+  /** UDP port, or null for any. */
   readonly port: number | null
-  /** Address to bind; null: all interfaces. */
+  /** Address to bind, or null for all interfaces. */
   readonly host: string | null
-  /** `HOST:PORT#KEY`, dialled for ever. */
+  /** Static peers as `HOST:PORT#KEY`, redialled indefinitely. */
   readonly peers: readonly string[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
-  /** Be a persistent DHT node for others; wants a fixed port that is reachable. */
+  /** Act as a persistent DHT node. Requires a fixed, reachable port. */
   readonly rendezvous: boolean
-  /** Invite and certificate on the wire, and the reporting key they name. */
+  /** The encoded invite and certificate. `nodePair` is the reporting key they certify. */
   readonly membership: Bytes | null
   readonly nodePair: KeyPair | null
-  /** `settle` of the live rollout; 60 s and more change nothing. */
+  /** `settle` of the current rollout. Values below 60 s shorten the gossip intervals. */
   readonly settleMs?: () => number
-  /** What runs here. */
+  /** The release this node runs. */
   readonly running?: () => Running | null
-  /** The newest release of a channel that the fleet has completed; older ones are told of it. */
+  /** The newest release the fleet has completed in a channel. Peers behind it are notified. */
   readonly newest?: (channel: string) => Newest | null
-  /** Nodes of the fleet by its census; above 2,048 it meets in shards. 0 or absent: not known. */
+  /** Fleet size from the census, or 0 if unknown. Above 2,048 the topic is sharded. */
   readonly fleetSize?: () => number
-  /** Whether it gives bytes of releases to others; absent: it does. */
+  /** Whether this node serves release data. Defaults to true. */
   readonly servesBytes?: boolean
-  /** Versions of the channel to speak, for tests of other ranges. */
+  /** Overrides the supported protocol versions, for tests. */
   readonly versions?: { readonly low: number; readonly high: number }
   readonly inboundMax?: number
-  /** Peers kept from one start to the next; absent: none are. */
+  /** Storage for the peer cache. Without it, peers are forgotten on restart. */
   readonly passive?: PassiveStore
   /**
-   * TCP port for data connections, over which bytes of releases cost less: `any` free one, which
-   * it is unless told, or `off`. There are none on an app's swarm.
+   * TCP port for data connections: a number, `any` (default) or `off`. Unused on an app's swarm.
    */
   readonly dataPort?: number | 'any' | 'off'
-  /** A hyperswarm of an app, used beside it and left open; port, host and peers are its own. */
+  /** A hyperswarm shared with the app and left open. `port`, `host` and `peers` do not apply. */
   readonly swarm?: object
 }
 
-/** A peer as others see it. */
+/** A snapshot of a peer for use outside this module. */
 export interface PeerView {
   readonly key: Bytes
   readonly outbound: boolean
   readonly running: Running | null
-  /** What we make of that; nobody is cut off from statements or bytes for it. */
+  /** Classification of `running`. It never blocks access to statements or release data. */
   readonly verdict: PeerVerdict
   readonly protoLow: number
   readonly protoHigh: number
   readonly trustVersion: number
-  /** Its authority digest; null before its HELLO. Equal to ours: it believes all that we do. */
+  /** The peer's authority digest, or null before HELLO. Equal digests mean equal trust states. */
   readonly digest: Bytes | null
-  /** Its clock minus ours when it was heard last, ms; 0 before its HELLO. */
+  /** The peer's clock minus ours, as of its last frame. 0 before HELLO. */
   readonly skewMs: number
-  /** Reporting key that it proved. */
+  /** The peer's verified reporting key. */
   readonly member: Bytes | null
-  /** Gossip passes; false: greeted only, or no common version. */
+  /** False if the handshake is incomplete or there is no common protocol version. */
   readonly ready: boolean
 }

@@ -12,8 +12,12 @@ import type { SetView } from '../crowd/ports.ts'
 import type { PeerVerdict } from './versions/verdict.ts'
 
 /**
- * greeting: no HELLO yet. proving: `access: members`, certificates are not both shown. ready: all
- * frames pass. apart: no common version, bytes are served and nothing else. closed: gone.
+ * The state of a gossip connection.
+ * - `greeting`: waiting for HELLO.
+ * - `proving`: exchanging certificates, under `access: members`.
+ * - `ready`: all frames are handled.
+ * - `apart`: replication only, for example without a common protocol version.
+ * - `closed`: disconnected.
  */
 export type Phase = 'greeting' | 'proving' | 'ready' | 'apart' | 'closed'
 
@@ -21,15 +25,15 @@ export interface PeerFacts {
   readonly key: Bytes
   readonly outbound: boolean
   readonly host: string
-  /** UDP port it spoke from; 0: unknown. */
+  /** Remote UDP port, or 0 if unknown. */
   readonly port: number
   readonly handshakeHash: Bytes
 }
 
-/** Sets whose short ids are kept per peer: they cost memory, a second run costs a millisecond. */
-const cachedSets = 2
+/** Sets whose short ids are cached per peer. Few, since recomputing takes about a millisecond. */
+const maxCachedSets = 2
 
-/** One connection and what is known of the one at its other end. */
+/** The state of one connected peer. */
 export class Peer {
   readonly key: Bytes
   readonly outbound: boolean
@@ -41,49 +45,49 @@ export class Peer {
   readonly channel: Channel
   phase: Phase = 'greeting'
   hello: Hello | null = null
-  /** Version of the channel that both speak; 0 before HELLO. */
+  /** Negotiated protocol version. 0 before HELLO. */
   version = 0
-  /** What it runs by its newest word, and what we make of that. */
+  /** The release the peer last reported. `verdict` classifies it. */
   running: Running | null = null
   verdict: PeerVerdict = 'none'
-  /** It speaks no version of the channel that the trust still asks for. */
+  /** The peer's protocol versions are all below the minimum in the trust. */
   isOutdated = false
-  /** What it says it believes, newest first-hand word. */
+  /** The trust version and authority digest the peer last reported. */
   heads: Heads | null = null
-  /** Its clock minus ours when it was heard last, milliseconds. */
+  /** The peer's clock minus ours, as of its last frame. */
   skewMs = 0
-  /** Its clock minus the one of our timers: that one is not moved when somebody sets ours. */
-  #clockMs: number | null = null
-  /** Reporting key that it proved; null: uncertified. */
+  /** The peer's clock minus our monotonic clock, which is unaffected by clock changes. */
+  #clockOffsetMs: number | null = null
+  /** The peer's verified reporting key, or null. */
   member: Bytes | null = null
-  /** Our own certificate was shown to it. */
+  /** Whether our certificate has been sent to the peer. */
   shown = false
-  readonly #drop: () => void
-  readonly #sids = new Map<string, { readonly of: SetView['members']; sids: Map<string, Bytes> }>()
+  readonly #disconnect: () => void
+  readonly #shortIdCache = new Map<string, { readonly of: SetView['members']; sids: Map<string, Bytes> }>()
 
-  constructor(facts: PeerFacts, channel: Channel, drop: () => void) {
-    this.key = facts.key
-    this.outbound = facts.outbound
-    this.host = facts.host
-    this.port = facts.port
-    this.linkKey = hash([linkKeyInput(facts.handshakeHash)])
-    this.label = toShortName(facts.key)
+  constructor(info: PeerFacts, channel: Channel, disconnect: () => void) {
+    this.key = info.key
+    this.outbound = info.outbound
+    this.host = info.host
+    this.port = info.port
+    this.linkKey = hash([linkKeyInput(info.handshakeHash)])
+    this.label = toShortName(info.key)
     this.channel = channel
-    this.#drop = drop
+    this.#disconnect = disconnect
   }
 
-  /** Its clock by its HELLO, unix ms. */
+  /** Records the Unix time from the peer's HELLO. */
   tellsTime(atMs: number, clock: Clock): void {
-    this.#clockMs = atMs - clock.steadyMs()
+    this.#clockOffsetMs = atMs - clock.steadyMs()
     this.heardAt(clock)
   }
 
   /**
-   * It is there: our clock may have been set since it greeted. A machine that slept hears nothing
-   * of those it had, whose clocks went on (S47).
+   * Recomputes the skew on each frame, since our clock may have been set after HELLO. A suspend
+   * does not distort it, because the old connections deliver no more frames (S47).
    */
   heardAt(clock: Clock): void {
-    if (this.#clockMs !== null) this.skewMs = this.#clockMs + clock.steadyMs() - clock.wallMs()
+    if (this.#clockOffsetMs !== null) this.skewMs = this.#clockOffsetMs + clock.steadyMs() - clock.wallMs()
   }
 
   get ready(): boolean {
@@ -91,19 +95,19 @@ export class Peer {
   }
 
   /**
-   * Served after all others, with statements as with bytes; never cut off: who runs an old release,
-   * speaks a protocol that the network gave up, or none that is spoken here (S79).
+   * Whether the peer runs an old release or an outdated or incompatible protocol. Such peers get
+   * statements and release data last, but are never refused (S79).
    */
   get isBehind(): boolean {
     return this.verdict === 'behind' || this.isOutdated || this.phase === 'apart'
   }
 
-  /** Peers that we chose, or that hold a slot: a stranger who dials us speaks for nobody. */
+  /** Only outbound peers and members count towards sync decisions, since anyone can dial in. */
   get counted(): boolean {
     return this.heard && (this.outbound || this.member !== null)
   }
 
-  /** Its evidence is taken in: not from who runs a release that nobody ever admitted. */
+  /** Evidence is accepted from ready peers, unless they run a release that was never admitted. */
   get heard(): boolean {
     return this.ready && this.verdict !== 'unadmitted'
   }
@@ -112,14 +116,14 @@ export class Peer {
     this.channel.send(number, bytes)
   }
 
-  /** Says why and how long, for a channel that is about to end. */
+  /** Sends BYE with a reason and a retry delay. */
   bye(reason: number, retryAfterS: number, versions: { low: number; high: number }): void {
     this.send(FRAME.bye, encodeBye({ reason, retryAfterS, ...versions }))
   }
 
   /** Ends the connection, replication included. */
   destroy(): void {
-    this.#drop()
+    this.#disconnect()
   }
 
   /** Short id of `id` on this connection, as hex. */
@@ -127,16 +131,16 @@ export class Peer {
     return toHex(hash128([id], this.linkKey).subarray(0, 8))
   }
 
-  /** Ids of the members of a set by their short ids. */
+  /** Maps the short ids of a set's members to their full ids. */
   sids(view: SetView): ReadonlyMap<string, Bytes> {
     const name = setKey(view.ref)
-    const held = this.#sids.get(name)
-    if (held?.of === view.members && held.sids.size === view.members.length) return held.sids
+    const cached = this.#shortIdCache.get(name)
+    if (cached?.of === view.members && cached.sids.size === view.members.length) return cached.sids
     const sids = new Map(view.members.map(({ id }) => [this.sid(id), id]))
-    this.#sids.delete(name)
-    this.#sids.set(name, { of: view.members, sids })
-    const [oldest] = this.#sids.keys()
-    if (this.#sids.size > cachedSets && oldest !== undefined) this.#sids.delete(oldest)
+    this.#shortIdCache.delete(name)
+    this.#shortIdCache.set(name, { of: view.members, sids })
+    const [oldest] = this.#shortIdCache.keys()
+    if (this.#shortIdCache.size > maxCachedSets && oldest !== undefined) this.#shortIdCache.delete(oldest)
     return sids
   }
 }

@@ -1,32 +1,33 @@
+/** Random sampling and size limits for collections. */
 import type { Dice } from '../base/ports.ts'
 
-/** `count` different entries drawn without order, all of them if there are not more. */
-export function pick<T>(dice: Dice, from: readonly T[], count: number): T[] {
-  const left = [...from]
+/** Samples up to `count` items without replacement. */
+export function pick<T>(random: Dice, items: readonly T[], count: number): T[] {
+  const remaining = [...items]
   const picked: T[] = []
-  while (picked.length < count && left.length > 0) {
-    const [one] = left.splice(Math.floor(dice.next() * left.length), 1)
-    if (one !== undefined) picked.push(one)
+  while (picked.length < count && remaining.length > 0) {
+    const [item] = remaining.splice(Math.floor(random.next() * remaining.length), 1)
+    if (item !== undefined) picked.push(item)
   }
   return picked
 }
 
 /**
- * `count` peers, half of them among those that proved a slot, as far as there are such: strangers
- * cost nothing, and four for each member would else swallow most of what is said (S37).
+ * Samples `count` peers, reserving half for members where available. Non-member identities are free
+ * to create and could otherwise absorb most of a broadcast (S37).
  */
 export function pickPeers<P extends { readonly member: unknown }>(
-  dice: Dice,
+  random: Dice,
   peers: readonly P[],
   count: number
 ): P[] {
   const members = peers.filter(({ member }) => member !== null)
-  const first = pick(dice, members, Math.ceil(count / 2))
-  const others = peers.filter((peer) => !first.includes(peer))
-  return [...first, ...pick(dice, others, count - first.length)]
+  const pickedMembers = pick(random, members, Math.ceil(count / 2))
+  const others = peers.filter((peer) => !pickedMembers.includes(peer))
+  return [...pickedMembers, ...pick(random, others, count - pickedMembers.length)]
 }
 
-/** The first key of a map goes when there are more than `max`: foreign data has its bounds. */
+/** Evicts the oldest key if there are more than `max`. Bounds data supplied by peers. */
 export function shed<K>(map: Map<K, unknown> | Set<K>, max: number): void {
   const [oldest] = map.keys()
   if (map.size > max && oldest !== undefined) map.delete(oldest)

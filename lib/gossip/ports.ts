@@ -1,3 +1,4 @@
+/** Dependencies shared by the gossip components. */
 import type { Bytes } from '../base/bytes.ts'
 import type { Clock, Dice, Log } from '../base/ports.ts'
 import type { EvidencePool, SetRef } from '../crowd/ports.ts'
@@ -5,30 +6,29 @@ import type { AuthId, Heads } from '../records/frames/authority.ts'
 import type { Verdict } from '../trust/intake/admit.ts'
 import type { Traffic } from './traffic.ts'
 
-/** The authority set, as far as a channel needs it. */
+/** The view of the authority that gossip needs. */
 export interface AuthoritySource {
   /** Version of the trust (0: none yet) and authority digest. */
   heads(): Heads
-  /** Whom the trust lets in; `any` while there is none. */
+  /** The trust's access policy. `any` until there is a trust. */
   access(): 'any' | 'members'
-  /** The lowest version of the channel that the trust asks for; 0: there is no trust yet. */
+  /** Minimum protocol version required by the trust. 0 until there is a trust. */
   protoLow(): number
-  /** The reporting key that the pair gives a slot to, null if the trust does not know it. */
+  /** Returns the reporting key of an encoded membership, or null if the trust rejects it. */
   member(wire: Bytes, nowMs: number): Bytes | null
   intake(bytes: Bytes, from: string): Promise<Verdict>
-  /** Statements kept, of which a peer may ask that stands on trust `peerTrust` (0: unknown). */
+  /** The statements to offer a peer at trust version `peerTrust` (0 if unknown). */
   list(peerTrust: number): readonly AuthId[]
   read(id: Bytes): Bytes | null
   /** Ids of those offered that this node lacks, or holds with fewer signatures than it needs. */
   wants(ids: readonly AuthId[]): readonly Bytes[]
-  /** Whether this node believes, or lately believed, what a digest stands for. */
+  /** Whether this is the current or a recent authority digest of this node. */
   hadDigest(digest: Bytes): boolean
-  /** The highest order that was ever admitted here in a channel; null: none. */
+  /** The highest epoch and sequence number ever admitted in a channel, or null. */
   height(channel: string): { readonly epoch: number; readonly seq: number } | null
   onChange(fn: () => void): () => void
 }
 
-/** What every part of the channel is handed. */
 export interface Hub {
   readonly clock: Clock
   readonly dice: Dice
@@ -36,16 +36,16 @@ export interface Hub {
   readonly network: Bytes
   readonly authority: AuthoritySource
   readonly pool: EvidencePool
-  /** What passed on all channels so far. */
+  /** Totals across all connections. */
   readonly traffic: Traffic
-  /** A time of the anti-entropy group, shrunk by `settle` / 60 s, not below half a second. */
+  /** Shortens an interval by the factor `settle` / 60 s, to no less than half a second. */
   scaled(ms: number): number
-  /** No trust is here yet: everybody's authority set is wanted. */
+  /** True until the node has a trust. Statements are then requested from every peer. */
   catchingUp(): boolean
-  /** Peers are known to withhold something, or are suspected of it. */
+  /** Whether a search for statements that peers may be withholding is running. */
   searching(): boolean
-  /** Something about the peers is new: listeners hear of it. */
+  /** Notifies listeners that peer state changed. */
   changed(): void
-  /** Evidence was taken in: listeners hear of it, and what a beacon names is looked for. */
+  /** Notifies listeners of accepted evidence, and requests any statements a beacon reveals. */
   accepted(item: Bytes, ref: SetRef | null): void
 }

@@ -1,3 +1,4 @@
+/** Sends and verifies proofs of membership on a gossip connection. */
 import { concat, equal, fromText, type Bytes } from '../base/bytes.ts'
 import { isOtaError } from '../base/errors.ts'
 import { decodeMembership } from '../records/authority/membership.ts'
@@ -8,7 +9,6 @@ import { sign, verify, type KeyPair } from '../trust/keys.ts'
 import type { Peer } from './peer.ts'
 import type { Hub } from './ports.ts'
 
-/** What this node can show. */
 export interface Credential {
   /** Invite and certificate with their signatures. */
   readonly membership: Bytes
@@ -16,26 +16,26 @@ export interface Credential {
   readonly pair: KeyPair
 }
 
-/** Shows our certificate, bound to this connection and this end of it. */
+/** Sends our certificate with a signature bound to this connection and direction. */
 export function show(peer: Peer, { membership, pair }: Credential): void {
-  const signature = sign(signable(peer.linkKey, peer.outbound ? 0 : 1), pair)
+  const signature = sign(signingInput(peer.linkKey, peer.outbound ? 0 : 1), pair)
   peer.send(FRAME.proof, encodeProof({ membership, signature }))
   peer.shown = true
 }
 
-/** Both ends said that they hold one: only then is any shown (S113). */
+/** Certificates are exchanged only if both sides claim to have one (S113). */
 export function bothCertified(peer: Peer, own: Credential | null): own is Credential {
   return own !== null && ((peer.hello?.roles ?? 0) & HELLO_ROLE.certified) !== 0
 }
 
 export type ProofAnswer =
   | { readonly tag: 'member'; readonly key: Bytes; readonly membership: Bytes }
-  /** Sound, but our trust knows no such slot. */
+  /** The signature is valid, but our trust does not recognise the membership. */
   | { readonly tag: 'stranger' }
   | { readonly tag: 'false'; readonly why: string }
 
-/** Judges a CERT frame of `peer`. */
-export function judge(hub: Hub, peer: Peer, bytes: Bytes): ProofAnswer {
+/** Verifies a peer's CERT frame. */
+export function judge(context: Hub, peer: Peer, bytes: Bytes): ProofAnswer {
   let proof: Proof
   let key: Bytes
   try {
@@ -45,17 +45,17 @@ export function judge(hub: Hub, peer: Peer, bytes: Bytes): ProofAnswer {
     if (!isOtaError(error)) throw error
     return { tag: 'false', why: error.message }
   }
-  if (!verify(signable(peer.linkKey, peer.outbound ? 1 : 0), proof.signature, key)) {
-    return { tag: 'false', why: 'signature of the reporting key does not fit this connection' }
+  if (!verify(signingInput(peer.linkKey, peer.outbound ? 1 : 0), proof.signature, key)) {
+    return { tag: 'false', why: 'reporting key signature does not match this connection' }
   }
-  // Who has no trust yet cannot judge a slot and takes the key for what it proved to be.
-  if (hub.authority.heads().trustVersion > 0) {
-    const known = hub.authority.member(proof.membership, hub.clock.wallMs())
-    if (known === null || !equal(known, key)) return { tag: 'stranger' }
+  // Without a trust the membership cannot be checked, so possession of the key is enough.
+  if (context.authority.heads().trustVersion > 0) {
+    const memberKey = context.authority.member(proof.membership, context.clock.wallMs())
+    if (memberKey === null || !equal(memberKey, key)) return { tag: 'stranger' }
   }
   return { tag: 'member', key, membership: proof.membership }
 }
 
-function signable(linkKey: Bytes, end: 0 | 1): Bytes {
-  return concat([fromText('upswell/gossip/cert'), linkKey, Uint8Array.of(end)])
+function signingInput(linkKey: Bytes, side: 0 | 1): Bytes {
+  return concat([fromText('upswell/gossip/cert'), linkKey, Uint8Array.of(side)])
 }

@@ -7,7 +7,7 @@ import { verifyMembership } from '../trust/membership.ts'
 import { authorityDigest } from '../trust/views/digest.ts'
 import type { AuthoritySource } from './ports.ts'
 
-/** The room of the authority set, as far as a channel uses it. */
+/** The members of the authority that gossip uses. */
 export interface AuthorityRoom extends Omit<
   AuthoritySource,
   'heads' | 'access' | 'protoLow' | 'member'
@@ -15,39 +15,39 @@ export interface AuthorityRoom extends Omit<
   readonly believed: Believed
 }
 
-const nothing: Heads = { trustVersion: 0, digest: alloc(32) }
+const emptyHeads: Heads = { trustVersion: 0, digest: alloc(32) }
 
-/** The belief as frames name it; the digest is made once per belief. */
-export function sourceOf(room: AuthorityRoom): AuthoritySource {
-  let of: Believed | null = null
-  let heads = nothing
-  const current = (): Heads => {
-    const { believed } = room
-    if (believed === of) return heads
-    of = believed
-    const version = believed.trust?.body.version ?? 0
-    heads = version === 0 ? nothing : { trustVersion: version, digest: authorityDigest(believed) }
+/** Adapts the authority to `AuthoritySource`, computing the digest once per trust state. */
+export function sourceOf(authority: AuthorityRoom): AuthoritySource {
+  let cachedState: Believed | null = null
+  let heads = emptyHeads
+  const currentHeads = (): Heads => {
+    const { believed: trustState } = authority
+    if (trustState === cachedState) return heads
+    cachedState = trustState
+    const version = trustState.trust?.body.version ?? 0
+    heads = version === 0 ? emptyHeads : { trustVersion: version, digest: authorityDigest(trustState) }
     return heads
   }
   return {
-    heads: current,
-    access: () => room.believed.trust?.body.access ?? 'any',
-    protoLow: () => room.believed.trust?.body.protoLow ?? 0,
+    heads: currentHeads,
+    access: () => authority.believed.trust?.body.access ?? 'any',
+    protoLow: () => authority.believed.trust?.body.protoLow ?? 0,
     member(wire, nowMs) {
       try {
-        const seat = verifyMembership(room.believed, decodeMembership(wire), nowMs)
-        return seat.tag === 'seat' ? seat.certificate.node : null
+        const result = verifyMembership(authority.believed, decodeMembership(wire), nowMs)
+        return result.tag === 'seat' ? result.certificate.node : null
       } catch (error) {
         if (!isOtaError(error)) throw error
         return null
       }
     },
-    intake: (bytes, from) => room.intake(bytes, from),
-    list: (peerTrust) => room.list(peerTrust),
-    read: (id) => room.read(id),
-    wants: (ids) => room.wants(ids),
-    hadDigest: (digest) => equal(current().digest, digest) || room.hadDigest(digest),
-    height: (channel) => room.height(channel),
-    onChange: (fn) => room.onChange(fn)
+    intake: (bytes, from) => authority.intake(bytes, from),
+    list: (peerTrust) => authority.list(peerTrust),
+    read: (id) => authority.read(id),
+    wants: (ids) => authority.wants(ids),
+    hadDigest: (digest) => equal(currentHeads().digest, digest) || authority.hadDigest(digest),
+    height: (channel) => authority.height(channel),
+    onChange: (fn) => authority.onChange(fn)
   }
 }

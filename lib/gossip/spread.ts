@@ -21,30 +21,30 @@ import type { Hub } from './ports.ts'
 import { Wishes } from './wishes.ts'
 
 const { eagerPush, eagerHave, lazyHave, ownPush, flushMs, gatherMs } = FANOUT
-/** Each id is given at most twice on a connection. */
-const givenMax = 2
+/** Each id is served at most twice per connection. */
+const maxSendsPerId = 2
 const advertisedMax = 2_048
 const inboxMax = 1_024
-/** Statements that the answer to one IDS may bring unasked. */
+/** Items a peer may push beyond its rate limit in reply to one IDS frame. */
 const idsCredit = 1_024
-/** Memberships that a peer is known to have. */
-const vouchedMax = 4_096
-/** Statements of at most 1,024 bytes that surely fit in one frame. */
+/** Limit on the memberships remembered as sent to a peer. */
+const maxSentMemberships = 4_096
+/** Number of maximum-size items that fit in one frame. */
 const perFrame = Math.min(frameStatementsMax, Math.floor(frameBytesMax / (evidenceBytesMax + 3)))
 
 /** First byte of a membership in its wire form. */
-const membershipMark = 0x75
+const membershipPrefix = 0x75
 
 interface State {
-  /** What we told it that we have: the id, and how often it was given. */
+  /** Ids announced to the peer, by short id, with the number of times each was served. */
   readonly advertised: Map<string, { readonly id: Bytes; given: number }>
-  /** Ids to tell it of, by set. */
+  /** Ids waiting to be announced, by set. */
   readonly haves: Map<string, Set<string>>
   readonly out: Bytes[]
-  /** Memberships that went to it with what their nodes said. */
+  /** Memberships already sent along with their nodes' evidence. */
   readonly vouched: Set<Bytes>
   readonly inbox: Bytes[]
-  /** Statements we asked for: they do not count against its rate. */
+  /** Number of requested items, which are exempt from the rate limit. */
   credit: number
   readonly statements: Bucket
   readonly listed: Bucket
@@ -52,35 +52,35 @@ interface State {
   readonly verified: Bucket
 }
 
-/** Evidence from hand to hand: pushes, short ids, questions and answers. */
+/** Broadcasts evidence by eager push (PUSH) and lazy announcement (IHAVE, IWANT). */
 export class Spread {
   readonly wishes: Wishes
-  readonly #hub: Hub
-  readonly #fault: (peer: Peer, why: string) => void
+  readonly #context: Hub
+  readonly #penalize: (peer: Peer, reason: string) => void
   readonly #states = new Map<Peer, State>()
-  readonly #verified: Bucket
-  readonly #parking: Parking
-  readonly #later: Later
+  readonly #verifyLimit: Bucket
+  readonly #retryBuffer: Parking
+  readonly #timers: Later
 
-  /** `fault` counts a reject: only accepted statements are forwarded, so it is the peer's own. */
-  constructor(hub: Hub, fault: (peer: Peer, why: string) => void) {
-    this.#hub = hub
-    this.#fault = fault
-    this.#verified = steady(hub, verifyPerSecondMax, verifyPerSecondMax)
-    this.#parking = new Parking(hub.clock)
-    this.#later = new Later(hub.clock)
-    this.wishes = new Wishes(hub, (peer, count) => this.expect(peer, count))
+  /** Peers forward only items they accepted, so `penalize` is called for each invalid one. */
+  constructor(context: Hub, penalize: (peer: Peer, reason: string) => void) {
+    this.#context = context
+    this.#penalize = penalize
+    this.#verifyLimit = fixedRateBucket(context, verifyPerSecondMax, verifyPerSecondMax)
+    this.#retryBuffer = new Parking(context.clock)
+    this.#timers = new Later(context.clock)
+    this.wishes = new Wishes(context, (peer, count) => this.expect(peer, count))
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.wishes.close()
     this.#states.clear()
   }
 
   joined(peer: Peer): void {
     this.wishes.joined(peer)
-    const listed = { burst: 2_048, perSecond: () => 2_048_000 / this.#hub.scaled(10 * SECOND) }
+    const listed = { burst: 2_048, perSecond: () => 2_048_000 / this.#context.scaled(10 * SECOND) }
     this.#states.set(peer, {
       advertised: new Map(),
       haves: new Map(),
@@ -88,10 +88,10 @@ export class Spread {
       vouched: new Set(),
       inbox: [],
       credit: 0,
-      statements: steady(this.#hub, 200, 40),
-      listed: new Bucket(this.#hub.clock, listed),
-      served: steady(this.#hub, 2 * haveMax, haveMax),
-      verified: steady(this.#hub, 2 * verifyPerPeerPerSecondMax, verifyPerPeerPerSecondMax)
+      statements: fixedRateBucket(this.#context, 200, 40),
+      listed: new Bucket(this.#context.clock, listed),
+      served: fixedRateBucket(this.#context, 2 * haveMax, haveMax),
+      verified: fixedRateBucket(this.#context, 2 * verifyPerPeerPerSecondMax, verifyPerPeerPerSecondMax)
     })
   }
 
@@ -100,68 +100,66 @@ export class Spread {
     this.#states.delete(peer)
   }
 
-  /** Our own statement: into the pool, then to eight peers at once. */
+  /** Adds this node's own evidence to the pool and pushes it to eight peers. */
   publish(item: Bytes): Offer {
-    const offered = this.#hub.pool.offer(item, this.#hub.clock.wallMs())
+    const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     if (offered.answer !== 'accepted') return offered
     if (offered.id !== null) this.wishes.settle(offered.id)
-    for (const peer of pickPeers(this.#hub.dice, this.#peers(), ownPush)) this.give(peer, item)
-    this.#hub.accepted(item, offered.ref)
+    for (const peer of pickPeers(this.#context.dice, this.#peers(), ownPush)) this.give(peer, item)
+    this.#context.accepted(item, offered.ref)
     return offered
   }
 
-  /** PUSH of a peer. */
   push(peer: Peer, items: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    // A membership may ride along with each statement that needs one.
-    const slots = items.filter((item) => item[0] === membershipMark).length
-    const count = Math.max(slots, items.length - slots)
-    const owed = Math.min(state.credit, count)
-    // S114: above the rate the frame is dropped, and nothing else follows
-    if (!state.statements.take(count - owed)) return
-    state.credit -= owed
+    // Each item may be accompanied by one membership at no extra cost.
+    const memberships = items.filter((item) => item[0] === membershipPrefix).length
+    const count = Math.max(memberships, items.length - memberships)
+    const credited = Math.min(state.credit, count)
+    // Frames over the rate limit are dropped without a penalty (S114).
+    if (!state.statements.take(count - credited)) return
+    state.credit -= credited
     state.inbox.push(...items.slice(0, inboxMax - state.inbox.length))
     this.#drain()
   }
 
-  /** IHAVE of a peer. */
   have(peer: Peer, { set, sids }: Have): void {
     if (this.#states.get(peer)?.listed.take(sids.length) !== true) return
     this.wishes.list(peer, set, sids.map(toHex))
   }
 
-  /** IWANT of a peer: only what we told it of. */
+  /** Serves only ids that were announced to this peer. */
   want(peer: Peer, sids: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     for (const sid of sids.slice(0, state.served.takeSome(sids.length))) {
-      const held = state.advertised.get(toHex(sid))
-      if (held === undefined || held.given >= givenMax) continue
-      held.given += 1
-      const item = this.#hub.pool.get(held.id)
+      const entry = state.advertised.get(toHex(sid))
+      if (entry === undefined || entry.given >= maxSendsPerId) continue
+      entry.given += 1
+      const item = this.#context.pool.get(entry.id)
       if (item === null) continue
-      // Asked for again: what it was given with may have been lost.
-      if (held.given > 1) state.vouched.clear()
+      // A repeated request suggests that the accompanying membership was lost too.
+      if (entry.given > 1) state.vouched.clear()
       this.give(peer, item)
     }
   }
 
-  /** Sends an item soon, together with others for the same peer, and what makes it readable. */
+  /** Queues an item for a batched push, preceded by its author's membership if needed. */
   give(peer: Peer, item: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.out.length >= inboxMax) return
-    const slot = this.#hub.pool.vouch?.(item) ?? null
-    if (slot !== null && !state.vouched.has(slot)) {
-      state.vouched.add(slot)
-      shed(state.vouched, vouchedMax)
-      state.out.push(slot)
+    const membership = this.#context.pool.vouch?.(item) ?? null
+    if (membership !== null && !state.vouched.has(membership)) {
+      state.vouched.add(membership)
+      shed(state.vouched, maxSentMemberships)
+      state.out.push(membership)
     }
     state.out.push(item)
-    this.#later.once('push', gatherMs, () => this.#flushPushes())
+    this.#timers.once('push', gatherMs, () => this.#flushPushes())
   }
 
-  /** Remembers that we told a peer of `id`, so that it may ask for it. */
+  /** Records that `id` was announced to a peer, which allows the peer to request it. */
   advertise(peer: Peer, sid: string, id: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.advertised.has(sid)) return
@@ -169,22 +167,22 @@ export class Spread {
     shed(state.advertised, advertisedMax)
   }
 
-  /** `count` statements of this peer are welcome beyond its rate. */
+  /** Allows the peer `count` items beyond its rate limit. */
   expect(peer: Peer, count: number): void {
     const state = this.#states.get(peer)
     if (state !== undefined) state.credit = Math.min(idsCredit, state.credit + count)
   }
 
-  /** Takes in what no frame brought as such: the membership that a peer has proved. */
+  /** Ingests an item that did not arrive by PUSH, such as the membership from a peer's proof. */
   hear(item: Bytes): void {
     this.#offer(null, item)
   }
 
-  /** Trust, releases or slots changed: what was not wanted may be wanted now. */
+  /** Retries ignored items after the trust, releases or memberships change. */
   reconsider(): void {
     this.wishes.reconsider()
-    this.#later.once('parked', 50, () => {
-      for (const item of this.#parking.takeAll()) this.#offer(null, item)
+    this.#timers.once('parked', 50, () => {
+      for (const item of this.#retryBuffer.takeAll()) this.#offer(null, item)
     })
   }
 
@@ -192,16 +190,16 @@ export class Spread {
     return [...this.#states.keys()]
   }
 
-  /** In turns over the peers, so that a flood of one does not starve the others. */
+  /** Processes inboxes round-robin, so that one flooding peer cannot starve the others. */
   #drain(): void {
     let busy = true
     while (busy) {
       busy = false
       for (const [peer, state] of this.#states) {
         if (state.inbox.length === 0) continue
-        // A signature costs 45 µs: no peer, and all together, may ask for more than this.
-        if (!state.verified.take() || !this.#verified.take()) {
-          this.#later.once('drain', 50, () => this.#drain())
+        // A signature check takes 45 µs, so checks are limited both per peer and overall.
+        if (!state.verified.take() || !this.#verifyLimit.take()) {
+          this.#timers.once('drain', 50, () => this.#drain())
           continue
         }
         const item = state.inbox.shift()
@@ -212,28 +210,28 @@ export class Spread {
   }
 
   #offer(peer: Peer | null, item: Bytes): void {
-    const offered = this.#hub.pool.offer(item, this.#hub.clock.wallMs())
+    const offered = this.#context.pool.offer(item, this.#context.clock.wallMs())
     const { answer, id, ref, code } = offered
-    // S48: the one whose key dates itself ahead may be any hop behind this peer
-    if (code !== undefined) this.#hub.log('gossip-evidence', { code, id: id && toHex(id) })
+    // Only logged: the author of a future-dated item may be several hops away (S48).
+    if (code !== undefined) this.#context.log('gossip-evidence', { code, id: id && toHex(id) })
     switch (answer) {
       case 'accepted':
         if (id !== null) this.wishes.settle(id)
         this.#forward(peer, item, offered)
-        // A slot makes evidence of its node readable that was ignored before.
+        // A new membership can validate evidence that was ignored earlier.
         if (ref?.type === 0) this.reconsider()
-        this.#hub.accepted(item, ref)
+        this.#context.accepted(item, ref)
         break
       case 'duplicate':
         if (id !== null) this.wishes.settle(id)
         break
       case 'ignored':
         if (peer === null) break
-        this.#parking.park(item)
+        this.#retryBuffer.park(item)
         if (id !== null) this.wishes.decline(peer, id)
         break
       case 'rejected':
-        if (peer !== null) this.#fault(peer, 'evidence: its form or a signature is false')
+        if (peer !== null) this.#penalize(peer, 'evidence: invalid encoding or signature')
         break
     }
   }
@@ -242,16 +240,16 @@ export class Spread {
     if (spread === 'none') return
     const [pushes, haves] = spread === 'eager' ? [eagerPush, eagerHave] : [0, lazyHave]
     const others = this.#peers().filter((peer) => peer !== source)
-    const pushed = pickPeers(this.#hub.dice, others, pushes)
+    const pushed = pickPeers(this.#context.dice, others, pushes)
     for (const peer of pushed) this.give(peer, item)
     if (id === null || ref === null) return
     const name = setKey(ref)
-    const left = others.filter((peer) => !pushed.includes(peer))
-    for (const peer of pickPeers(this.#hub.dice, left, haves)) {
+    const remaining = others.filter((peer) => !pushed.includes(peer))
+    for (const peer of pickPeers(this.#context.dice, remaining, haves)) {
       const state = this.#states.get(peer)
       state?.haves.set(name, (state.haves.get(name) ?? new Set()).add(toHex(id)))
     }
-    this.#later.once('have', this.#hub.scaled(flushMs), () => this.#flushHaves())
+    this.#timers.once('have', this.#context.scaled(flushMs), () => this.#flushHaves())
   }
 
   #flushPushes(): void {
@@ -264,13 +262,13 @@ export class Spread {
     for (const [peer, { haves }] of this.#states) {
       for (const [name, names] of haves) {
         const ids = [...names].map(fromHex)
-        while (ids.length > 0) this.#tell(peer, name, ids.splice(0, haveMax))
+        while (ids.length > 0) this.#sendHave(peer, name, ids.splice(0, haveMax))
       }
       haves.clear()
     }
   }
 
-  #tell(peer: Peer, name: string, ids: readonly Bytes[]): void {
+  #sendHave(peer: Peer, name: string, ids: readonly Bytes[]): void {
     const sids = ids.map((id) => {
       const sid = peer.sid(id)
       this.advertise(peer, sid, id)
@@ -280,6 +278,6 @@ export class Spread {
   }
 }
 
-function steady(hub: Hub, burst: number, perSecond: number): Bucket {
-  return new Bucket(hub.clock, { burst, perSecond: () => perSecond })
+function fixedRateBucket(context: Hub, burst: number, perSecond: number): Bucket {
+  return new Bucket(context.clock, { burst, perSecond: () => perSecond })
 }

@@ -1,3 +1,6 @@
+/**
+ * Measures how well this node is synchronised with its peers: sync rounds, coverage and clock skew.
+ */
 import { equal, type Bytes } from '../base/bytes.ts'
 import { PPM } from '../base/units.ts'
 import { setKey } from '../records/frames/set-ref.ts'
@@ -5,28 +8,28 @@ import type { Peer } from './peer.ts'
 import type { SetView } from '../crowd/ports.ts'
 import type { Round } from './walk/walk.ts'
 
-/** Peers that must agree that something is missing, before it counts as missing. */
-const witnesses = 3
+/** Number of peers that must report missing items before they count as missing. */
+const minWitnesses = 3
 const settledRounds = 2
 const settledPeers = 2
 const skewPeersMin = 5
 const stageType = 32
 
-/** Whether the rounds since a moment suffice; what they brought must have had time to arrive. */
+/** Whether enough anti-entropy rounds began after `sinceSteadyMs` and have had time to deliver. */
 export function hasSettled(
   peers: readonly Peer[],
   rounds: readonly Round[],
   { sinceSteadyMs, nowMs }: { readonly sinceSteadyMs: number; readonly nowMs: number }
 ): boolean {
   const counted = peers.filter((peer) => peer.counted).length
-  const through = rounds.filter(
+  const completed = rounds.filter(
     (round) => round.counted && round.startedMs >= sinceSteadyMs && round.doneMs <= nowMs
   )
-  const partners = new Set(through.map(({ peer }) => peer))
-  return through.length >= settledRounds && partners.size >= Math.min(settledPeers, counted)
+  const partners = new Set(completed.map(({ peer }) => peer))
+  return completed.length >= settledRounds && partners.size >= Math.min(settledPeers, counted)
 }
 
-/** Least share of own members over the stage sets of a rollout, in ppm; 1,000,000 without any. */
+/** The lowest fraction held locally of any stage set of a rollout, in ppm. Full if none exist. */
 export function coverageOf(
   sets: readonly SetView[],
   { release, resume }: { readonly release: Bytes; readonly resume: number },
@@ -36,14 +39,14 @@ export function coverageOf(
   const shares = sets
     .filter(({ ref }) => ref.type === stageType && ref.a === resume && equal(ref.subject, subject))
     .map(({ ref, count }) => {
-      // Short ids differ per connection: at least three peers list no more than the third most.
-      const missing = unanswered(setKey(ref)).toSorted((x, y) => y - x)[witnesses - 1] ?? 0
+      // Short ids cannot be compared across connections, so use the third-highest count.
+      const missing = unanswered(setKey(ref)).toSorted((x, y) => y - x)[minWitnesses - 1] ?? 0
       return count + missing === 0 ? PPM : Math.floor((count * PPM) / (count + missing))
     })
   return Math.min(PPM, ...shares)
 }
 
-/** Median clock of outbound peers against ours, milliseconds; null with fewer than five. */
+/** Median clock offset of the outbound peers, or null with fewer than five. */
 export function medianSkewMs(peers: readonly Peer[]): number | null {
   const skews = peers
     .filter(({ outbound, hello }) => outbound && hello !== null)

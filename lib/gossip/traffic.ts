@@ -1,4 +1,4 @@
-/** Frames of our channel and their bytes, without what the connection puts around them. */
+/** Counts gossip frames and their bytes, excluding transport overhead. */
 export interface Traffic {
   framesIn: number
   bytesIn: number

@@ -37,106 +37,107 @@ import { viewOf } from './versions/view.ts'
 import { Walk } from './walk/walk.ts'
 
 const fullSettleMs = MINUTE
-const shortestMs = 500
-const gatherMs = 50
-/** Kept peers dialled at start, beside twelve connections by lookup (docs/gossip.md). */
-const passiveDialled = 4
+const minIntervalMs = 500
+const membershipDelayMs = 50
+/** Cached peers dialled at startup, in addition to the twelve found by lookup. */
+const cachedPeerDials = 4
 
 export type WireChange = 'peers' | 'evidence'
 
 /**
- * The network as one node sees it: peers on the one topic and at fixed addresses, the authority set
- * pulled by id, evidence spread and repaired. `close` says goodbye and frees the sockets.
+ * The entry point of the gossip module. Connects to peers from the DHT and static addresses,
+ * synchronises authority statements, and broadcasts and reconciles evidence. `close` notifies peers
+ * and releases the sockets.
  */
 export class Wire extends Life {
-  readonly #hub: Hub
+  readonly #context: Hub
   readonly #options: WireOptions
   readonly #swarm: Door
-  readonly #links: Links
-  readonly #parts: Parts
+  readonly #connections: Links
+  readonly #handlers: Parts
   readonly #search: Search
-  readonly #passive: Passive
-  readonly #tending: Tending
-  readonly #later: Later
-  readonly #streams = new Streams(() => ({ links: this.#links, data: this.#parts.data }))
+  readonly #peerCache: Passive
+  readonly #maintenance: Tending
+  readonly #timers: Later
+  readonly #streams = new Streams(() => ({ links: this.#connections, data: this.#handlers.data }))
   readonly #listeners = new Set<(change: WireChange) => void>()
 
-  /** Throws `USAGE` for an address that cannot be read. */
-  constructor(clock: Clock, dice: Dice, log: Log, given: WirePorts & { options: WireOptions }) {
+  /** Throws `USAGE` for an invalid peer address. */
+  constructor(clock: Clock, random: Dice, log: Log, deps: WirePorts & { options: WireOptions }) {
     super()
-    const { authority, pool, options } = given
+    const { authority, pool, options } = deps
     this.#options = options
-    this.#hub = this.#makeHub({ clock, dice, log }, { authority, pool })
+    this.#context = this.#createContext({ clock, dice: random, log }, { authority, pool })
     const peers = options.peers.map(parsePeer)
-    const freshPair = (): KeyPair => keyPairFromSeed(dice.fill(alloc(32)))
-    const accept = (stream: Connection): void => this.#links.accept(stream)
+    const freshPair = (): KeyPair => keyPairFromSeed(random.fill(alloc(32)))
+    const accept = (stream: Connection): void => this.#connections.accept(stream)
     this.#swarm =
       options.swarm === undefined
         ? new Swarm(clock, { ...options, freshPair, peers }, accept)
         : new GuestSwarm(options.network, options.swarm, accept)
-    this.#links = this.#makeLinks()
-    this.#parts = this.#makeParts()
-    const kept = options.passive ?? { kept: [], keep: () => undefined }
-    this.#passive = new Passive(this.#hub, kept, this.#swarm)
-    this.#search = this.#makeSearch()
-    this.#tending = new Tending(this.#hub, this.#swarm, {
+    this.#connections = this.#createConnectionManager()
+    this.#handlers = this.#createHandlers()
+    const cacheStore = options.passive ?? { kept: [], keep: () => undefined }
+    this.#peerCache = new Passive(this.#context, cacheStore, this.#swarm)
+    this.#search = this.#createSearch()
+    this.#maintenance = new Tending(this.#context, this.#swarm, {
       network: options.network,
       fleetSize: options.fleetSize ?? (() => 0),
-      report: this.#failed('tending'),
-      turnOver: (isDue) => this.#links.turnOver(isDue)
+      report: this.#errorLogger('tending'),
+      turnOver: (isDue) => this.#connections.turnOver(isDue)
     })
-    this.#later = new Later(clock)
+    this.#timers = new Later(clock)
     this.own(this.#swarm)
-    this.own(this.#later)
-    this.own(this.#passive)
-    this.own(this.#tending)
+    this.own(this.#timers)
+    this.own(this.#peerCache)
+    this.own(this.#maintenance)
     this.own(this.#search)
-    this.own(this.#links)
-    for (const part of Object.values(this.#parts)) this.own(part)
+    this.own(this.#connections)
+    for (const handler of Object.values(this.#handlers)) this.own(handler)
   }
 
   /** Binds the port and starts to listen and dial; throws `CONFIG_INVALID` if it is taken. */
   protected override async start(): Promise<void> {
-    const stop = this.#hub.authority.onChange(() => this.#believesAnew())
-    this.own({ close: stop })
-    // Peers are told the port as they come.
-    await this.#parts.data.listen()
-    await this.#swarm.open(this.#failed('listen'))
-    this.#passive.visit(passiveDialled)
-    this.#tending.start()
-    this.#sayMembership()
-    this.#refreshLater(5 * SECOND + this.#hub.dice.next() * 25 * SECOND)
+    const unsubscribe = this.#context.authority.onChange(() => this.#onAuthorityChange())
+    this.own({ close: unsubscribe })
+    // Listen first, because the data port is sent to each peer as it connects.
+    await this.#handlers.data.listen()
+    await this.#swarm.open(this.#errorLogger('listen'))
+    this.#peerCache.visit(cachedPeerDials)
+    this.#maintenance.start()
+    this.#publishMembership()
+    this.#scheduleRefresh(5 * SECOND + this.#context.dice.next() * 25 * SECOND)
   }
 
   /**
-   * Calls `fn` for every stream that may replicate, those already there included: one of the swarm
-   * for each peer, and its data connection whenever there is one.
+   * Calls `fn` for every existing and future stream that may replicate: each peer's swarm
+   * connection and any data connection.
    */
   onStream(fn: StreamListener): () => void {
     return this.#streams.on(fn)
   }
 
-  /** Calls `fn` when peers came or went, or evidence was taken in. */
+  /** Calls `fn` when peers change or evidence is accepted. */
   onChange(fn: (change: WireChange) => void): () => void {
     this.#listeners.add(fn)
     return () => this.#listeners.delete(fn)
   }
 
-  /** Offers an own statement to the pool and, if that takes it, to eight peers. */
+  /** Offers this node's own evidence to the pool and, if accepted, pushes it to eight peers. */
   publish(wire: Bytes): Offer {
-    return this.#parts.spread.publish(wire)
+    return this.#handlers.spread.publish(wire)
   }
 
   peers(): readonly PeerView[] {
-    return this.#links.peers.filter(({ phase }) => phase !== 'closed').map(viewOf)
+    return this.#connections.peers.filter(({ phase }) => phase !== 'closed').map(viewOf)
   }
 
-  /** Frames and bytes of gossip since the start, both ways. */
+  /** Gossip traffic since startup. */
   get traffic(): Readonly<Traffic> {
-    return { ...this.#hub.traffic }
+    return { ...this.#context.traffic }
   }
 
-  /** `HOST:PORT#KEY` to be dialled at; null before it is open. */
+  /** This node's `HOST:PORT#KEY`, or null before it is open. */
   address(): string | null {
     return this.#swarm.address()
   }
@@ -147,137 +148,137 @@ export class Wire extends Life {
   }
 
   /**
-   * Begins or ends the search for what peers do not show: at once all of them are asked for what
-   * they keep, then every five minutes, each time by a further way (S37, S39, S40).
+   * Starts or stops the search for withheld statements. The search queries all peers immediately,
+   * then escalates every five minutes (S37, S39, S40).
    */
   search(on: boolean): void {
     if (on && this.closing === null) this.#search.start()
     else this.#search.stop()
   }
 
-  /** How far the search has gone, 1 to 6; 0 while there is none. */
+  /** The current search step, 1 to 6, or 0 if no search is running. */
   get rung(): number {
     return this.#search.rung
   }
 
-  /** Ends all connections and stays silent until `resume`: a machine that must save power. */
+  /** Closes all connections and stays offline until `resume`, for example to save power. */
   async suspend(): Promise<void> {
-    this.#parts.data.close()
+    this.#handlers.data.close()
     await this.#swarm.suspend()
   }
 
   /** Listens and dials again. */
   async resume(): Promise<void> {
-    await this.#parts.data.listen()
+    await this.#handlers.data.listen()
     await this.#swarm.resume()
-    this.#passive.visit(passiveDialled)
-    this.#tending.wake()
+    this.#peerCache.visit(cachedPeerDials)
+    this.#maintenance.wake()
   }
 
-  /** Asks all peers now for what they hold: a halt is near and must rest on all there is. */
+  /** Runs anti-entropy with all peers now, so that an imminent halt uses all available evidence. */
   walk(): void {
-    this.#parts.walk.startAll()
+    this.#handlers.walk.startAll()
   }
 
   /**
-   * Whether two SUM rounds, with two different peers that we chose or that hold a slot, began after
-   * `sinceSteadyMs` and are through; with a single such peer, two rounds with that one.
+   * Whether two anti-entropy rounds that began after `sinceSteadyMs` have completed with two
+   * different outbound or member peers. With only one such peer, both may be with that peer.
    */
   settled(sinceSteadyMs: number): boolean {
-    const nowMs = this.#hub.clock.steadyMs()
-    return hasSettled(this.#links.peers, this.#parts.walk.rounds, { sinceSteadyMs, nowMs })
+    const nowMs = this.#context.clock.steadyMs()
+    return hasSettled(this.#connections.peers, this.#handlers.walk.rounds, { sinceSteadyMs, nowMs })
   }
 
   /**
-   * `walks` share of the stage sets of a release under a resume number, least of all, in ppm: own
-   * members beside those that at least three counted peers listed and did not give.
+   * The lowest fraction held locally of any stage set of a release and resume number, in ppm. Items
+   * count as missing if at least three counted peers announced but did not deliver them.
    */
   coverage(release: Bytes, resume: number): number {
-    const sets = this.#hub.pool.sets()
+    const sets = this.#context.pool.sets()
     return coverageOf(sets, { release, resume }, (set) =>
-      this.#counted().map((peer) => this.#parts.spread.wishes.unanswered(peer, set))
+      this.#countedPeers().map((peer) => this.#handlers.spread.wishes.unanswered(peer, set))
     )
   }
 
   /**
-   * The release that most peers say the fleet has completed while an older one runs here, and how
-   * many say so; null: nobody does. Only its signed statement, once it is here, makes that true.
+   * The newer release that most peers claim the fleet has completed, with their count, or null. The
+   * claim is unverified until the signed release statement arrives.
    */
   behind(): { readonly release: Bytes; readonly by: number } | null {
-    return this.#parts.advice.claimed()
+    return this.#handlers.advice.claimed()
   }
 
   /** Median of (their clock − ours) over at least 5 outbound peers, else null. */
   clockSkewMs(): number | null {
-    return medianSkewMs(this.#links.peers)
+    return medianSkewMs(this.#connections.peers)
   }
 
-  #counted(): readonly Peer[] {
-    return this.#links.peers.filter(({ counted }) => counted)
+  #countedPeers(): readonly Peer[] {
+    return this.#connections.peers.filter(({ counted }) => counted)
   }
 
-  #makeHub(ports: { clock: Clock; dice: Dice; log: Log }, given: WirePorts): Hub {
+  #createContext(runtime: { clock: Clock; dice: Dice; log: Log }, deps: WirePorts): Hub {
     const { network, settleMs } = this.#options
-    const authority = sourceOf(given.authority)
-    const claims = new Claims(network, authority)
+    const authority = sourceOf(deps.authority)
+    const beaconDigests = new Claims(network, authority)
     return {
-      ...ports,
+      ...runtime,
       authority,
-      pool: given.pool,
+      pool: deps.pool,
       network,
       traffic: noTraffic(),
       scaled: (ms) => {
         const share = Math.min(1, (settleMs?.() ?? fullSettleMs) / fullSettleMs)
-        return Math.min(ms, Math.max(shortestMs, ms * share))
+        return Math.min(ms, Math.max(minIntervalMs, ms * share))
       },
       catchingUp: () => authority.heads().trustVersion === 0,
       searching: () => this.#search.isOn,
       changed: () => this.#emit('peers'),
       accepted: (item, ref) => {
-        // Asked for at once: whether to search on, and to wait, is decided elsewhere (S39, S40).
-        if (claims.isNew(item, ref)) this.#parts.pull.askAll()
+        // Request the statements now. The caller decides whether to wait or search (S39, S40).
+        if (beaconDigests.isNew(item, ref)) this.#handlers.pull.askAll()
         this.#emit('evidence')
       }
     }
   }
 
-  #makeSearch(): Search {
-    const { pull, walk, exchange } = this.#parts
-    const rungs = rungsOf({
-      log: this.#hub.log,
+  #createSearch(): Search {
+    const { pull: statements, walk: antiEntropy, exchange } = this.#handlers
+    const steps = rungsOf({
+      log: this.#context.log,
       door: this.#swarm,
-      links: this.#links,
+      links: this.#connections,
       exchange,
-      passive: this.#passive,
-      failed: (step) => this.#failed(step)
+      passive: this.#peerCache,
+      failed: (step) => this.#errorLogger(step)
     })
-    return new Search(this.#hub, rungs, () => {
-      pull.askAll()
-      walk.startAll()
+    return new Search(this.#context, steps, () => {
+      statements.askAll()
+      antiEntropy.startAll()
     })
   }
 
-  #makeLinks(): Links {
+  #createConnectionManager(): Links {
     const { membership, nodePair, versions, inboundMax, swarm } = this.#options
     const credential = membership && nodePair ? { membership, pair: nodePair } : null
     return new Links(
-      this.#hub,
+      this.#context,
       {
         ...(versions ?? wireVersions),
         inboundMax: inboundMax ?? peersInMax,
         guest: swarm !== undefined,
-        hello: () => helloOf(this.#hub, this.#options, this.#tending.shardBits),
+        hello: () => helloOf(this.#context, this.#options, this.#maintenance.shardBits),
         credential
       },
       {
-        ready: (peer) => this.#joined(peer),
-        left: (peer) => this.#left(peer),
+        ready: (peer) => this.#onPeerReady(peer),
+        left: (peer) => this.#onPeerLeft(peer),
         frame: (peer, number, bytes) => {
-          dispatch(this.#parts, peer, { number, bytes })
-          this.#walkOnce(peer)
+          dispatch(this.#handlers, peer, { number, bytes })
+          this.#startAntiEntropyIfInSync(peer)
         },
-        member: (_, pair) => {
-          this.#parts.spread.hear(pair)
+        member: (_, membershipBytes) => {
+          this.#handlers.spread.hear(membershipBytes)
           this.#emit('peers')
         },
         stream: (stream, peer) => this.#streams.opened(stream, peer, false)
@@ -285,82 +286,82 @@ export class Wire extends Life {
     )
   }
 
-  #makeParts(): Parts {
-    const fault = (peer: Peer, why: string): void => this.#links.fault(peer, why)
-    const spread = new Spread(this.#hub, fault)
+  #createHandlers(): Parts {
+    const penalize = (peer: Peer, reason: string): void => this.#connections.fault(peer, reason)
+    const broadcast = new Spread(this.#context, penalize)
     return {
-      pull: new Pull(this.#hub, fault),
-      spread,
-      walk: new Walk(this.#hub, spread),
-      advice: new Advice(this.#hub, {
+      pull: new Pull(this.#context, penalize),
+      spread: broadcast,
+      walk: new Walk(this.#context, broadcast),
+      advice: new Advice(this.#context, {
         running: () => this.#options.running?.() ?? null,
         newest: (channel) => this.#options.newest?.(channel) ?? null
       }),
-      data: new Data(this.#hub, this.#options, {
+      data: new Data(this.#context, this.#options, {
         pair: () => this.#swarm.pair,
         opened: (stream, peer) => this.#streams.opened(stream, peer, true)
       }),
-      exchange: new Exchange(this.#hub, this.#swarm, {
-        peers: () => this.#links.peers,
+      exchange: new Exchange(this.#context, this.#swarm, {
+        peers: () => this.#connections.peers,
         dials: this.#options.bootstrap !== 'none'
       })
     }
   }
 
-  #joined(peer: Peer): void {
-    const { pull, spread, walk, exchange, advice, data } = this.#parts
+  #onPeerReady(peer: Peer): void {
+    const { pull: statements, spread: broadcast, walk: antiEntropy, exchange, advice: versions, data } = this.#handlers
     data.joined(peer)
-    advice.joined(peer)
-    spread.joined(peer)
-    walk.joined(peer)
-    pull.joined(peer)
+    versions.joined(peer)
+    broadcast.joined(peer)
+    antiEntropy.joined(peer)
+    statements.joined(peer)
     exchange.joined(peer)
-    this.#passive.joined(peer)
-    if (knowsNewerBeacon(this.#hub, peer.hello)) walk.ask(peer, beaconSet)
-    this.#walkOnce(peer)
-    // Authority goes first; a peer that never agrees gets its walk a little later.
-    this.#later.after(this.#hub.scaled(2 * SECOND), () => walk.first(peer))
+    this.#peerCache.joined(peer)
+    if (knowsNewerBeacon(this.#context, peer.hello)) antiEntropy.ask(peer, beaconSet)
+    this.#startAntiEntropyIfInSync(peer)
+    // Statements sync first, but start anti-entropy after a delay even if the digests differ.
+    this.#timers.after(this.#context.scaled(2 * SECOND), () => antiEntropy.first(peer))
     this.#emit('peers')
   }
 
-  #left(peer: Peer): void {
-    for (const part of [...Object.values(this.#parts), this.#passive]) part.left(peer)
+  #onPeerLeft(peer: Peer): void {
+    for (const handler of [...Object.values(this.#handlers), this.#peerCache]) handler.left(peer)
     this.#emit('peers')
   }
 
-  #walkOnce(peer: Peer): void {
-    const { pull, walk } = this.#parts
-    if (pull.agrees(peer)) walk.first(peer)
+  #startAntiEntropyIfInSync(peer: Peer): void {
+    const { pull: statements, walk: antiEntropy } = this.#handlers
+    if (statements.agrees(peer)) antiEntropy.first(peer)
   }
 
-  /** A new belief opens sets that were not live before. */
-  #believesAnew(): void {
-    this.#sayMembership()
-    this.#parts.spread.reconsider()
-    this.#later.once('rewalk', this.#hub.scaled(2 * SECOND), () => this.#parts.walk.startSome(2))
+  /** A new trust state can activate more evidence sets. */
+  #onAuthorityChange(): void {
+    this.#publishMembership()
+    this.#handlers.spread.reconsider()
+    this.#timers.once('rewalk', this.#context.scaled(2 * SECOND), () => this.#handlers.walk.startSome(2))
   }
 
-  #sayMembership(): void {
+  #publishMembership(): void {
     const { membership } = this.#options
     if (membership === null) return
-    // A little later: the pool learns of a new belief from the same event as we do.
-    this.#later.once('membership', gatherMs, () => {
-      if (this.#hub.authority.heads().trustVersion > 0) this.#parts.spread.publish(membership)
+    // Delayed, because the pool learns of the new trust state from the same event.
+    this.#timers.once('membership', membershipDelayMs, () => {
+      if (this.#context.authority.heads().trustVersion > 0) this.#handlers.spread.publish(membership)
     })
   }
 
-  /** Nodes that start together see only those before them: look again, and again while alone. */
-  #refreshLater(delayMs: number): void {
-    this.#later.once('refresh', this.#hub.scaled(delayMs), () => {
-      this.#swarm.refresh(this.#failed('refresh'))
-      if (this.#links.peers.length < 4) this.#refreshLater(Math.min(10 * MINUTE, 2 * delayMs))
+  /** Nodes that start together find only earlier ones, so repeat the lookup while peers are few. */
+  #scheduleRefresh(delayMs: number): void {
+    this.#timers.once('refresh', this.#context.scaled(delayMs), () => {
+      this.#swarm.refresh(this.#errorLogger('refresh'))
+      if (this.#connections.peers.length < 4) this.#scheduleRefresh(Math.min(10 * MINUTE, 2 * delayMs))
     })
   }
 
-  #failed(what: string): (error: unknown) => void {
+  #errorLogger(operation: string): (error: unknown) => void {
     return (error) => {
-      const facts: Facts = { what, error: errorMessage(error) }
-      if (!this.closing) this.#hub.log('gossip-swarm', facts)
+      const facts: Facts = { what: operation, error: errorMessage(error) }
+      if (!this.closing) this.#context.log('gossip-swarm', facts)
     }
   }
 

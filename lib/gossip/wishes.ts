@@ -10,18 +10,18 @@ import type { Peer } from './peer.ts'
 import { shed } from './pick.ts'
 import type { Hub } from './ports.ts'
 
-/** The first answer spares the other questions. */
+/** Requests are staggered, so that the first reply makes the others unnecessary. */
 const { askEveryMs } = FANOUT
-/** Unanswered for this long: ask again, or another. */
-const answerMs = 5 * SECOND
-/** A short id that nobody gave is a lie or a ghost after that. */
-const wishMs = 2 * MINUTE
-const wishesMax = 4_096
-/** A peer gives each id at most twice. */
+/** Delay before an unanswered request is retried. */
+const retryMs = 5 * SECOND
+/** An announced id that is not delivered within this time is assumed false or obsolete. */
+const wantTtlMs = 2 * MINUTE
+const maxWants = 4_096
+/** Peers serve each id at most twice. */
 const triesMax = 2
-const uselessMax = 4_096
+const maxIgnored = 4_096
 
-interface Wish {
+interface Want {
   readonly set: string
   readonly listedMs: number
   askedMs: number
@@ -29,132 +29,132 @@ interface Wish {
 }
 
 interface State {
-  /** Short ids that the peer listed and we lack. */
-  readonly wishes: Map<string, Wish>
-  /** Short ids that our pool did not want: since when. */
+  /** Short ids that the peer announced and this node lacks. */
+  readonly wishes: Map<string, Want>
+  /** When the pool ignored each of these short ids. */
   readonly useless: Map<string, number>
   readonly asking: Bucket
 }
 
-/** What peers listed and this node lacks: asked for in turns, counted while it stays unanswered. */
+/** Tracks evidence that peers announced and this node lacks, and requests it round-robin. */
 export class Wishes {
-  readonly #hub: Hub
-  readonly #asked: (peer: Peer, count: number) => void
+  readonly #context: Hub
+  readonly #onRequest: (peer: Peer, count: number) => void
   readonly #states = new Map<Peer, State>()
-  readonly #later: Later
-  #turn = 0
+  readonly #timers: Later
+  #cursor = 0
 
-  /** `asked` hears how many items a peer owes us. */
-  constructor(hub: Hub, asked: (peer: Peer, count: number) => void) {
-    this.#hub = hub
-    this.#asked = asked
-    this.#later = new Later(hub.clock)
+  /** `onRequest` is called with the number of items requested from a peer. */
+  constructor(context: Hub, onRequest: (peer: Peer, count: number) => void) {
+    this.#context = context
+    this.#onRequest = onRequest
+    this.#timers = new Later(context.clock)
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.#states.clear()
   }
 
   joined(peer: Peer): void {
-    const asking = new Bucket(this.#hub.clock, { burst: haveMax, perSecond: () => haveMax })
-    this.#states.set(peer, { wishes: new Map(), useless: new Map(), asking })
+    const requestLimit = new Bucket(this.#context.clock, { burst: haveMax, perSecond: () => haveMax })
+    this.#states.set(peer, { wishes: new Map(), useless: new Map(), asking: requestLimit })
   }
 
   left(peer: Peer): void {
     this.#states.delete(peer)
   }
 
-  /** Notes what a peer listed of a set; what we lack is asked for. */
+  /** Records the ids a peer announced and schedules requests for the missing ones. */
   list(peer: Peer, set: SetRef, sids: readonly string[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    const nowMs = this.#hub.clock.steadyMs()
+    const nowMs = this.#context.clock.steadyMs()
     const name = setKey(set)
-    const view = this.#hub.pool.sets().find(({ ref }) => setKey(ref) === name)
-    const held = view === undefined ? null : peer.sids(view)
+    const view = this.#context.pool.sets().find(({ ref }) => setKey(ref) === name)
+    const local = view === undefined ? null : peer.sids(view)
     for (const sid of sids) {
-      if (held?.has(sid) === true || this.#isUseless(state, sid, nowMs)) continue
+      if (local?.has(sid) === true || this.#isIgnored(state, sid, nowMs)) continue
       const old = state.wishes.get(sid)
       state.wishes.delete(sid)
       state.wishes.set(sid, { askedMs: 0, tries: 0, ...old, set: name, listedMs: nowMs })
-      shed(state.wishes, wishesMax)
+      shed(state.wishes, maxWants)
     }
-    if (state.wishes.size > 0) this.#later.once('ask', askEveryMs, () => this.#ask())
+    if (state.wishes.size > 0) this.#timers.once('ask', askEveryMs, () => this.#requestNext())
   }
 
-  /** We hold `id` now, wherever it came from. */
+  /** Removes `id` from the wants of all peers. */
   settle(id: Bytes): void {
-    for (const [peer, { wishes }] of this.#states) {
-      if (wishes.size > 0) wishes.delete(peer.sid(id))
+    for (const [peer, { wishes: wants }] of this.#states) {
+      if (wants.size > 0) wants.delete(peer.sid(id))
     }
   }
 
-  /** Our pool did not want what this peer gave: do not ask it again each round. */
+  /** Records that the pool ignored this item, so it is not requested again every round. */
   decline(peer: Peer, id: Bytes): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
     const sid = peer.sid(id)
     state.wishes.delete(sid)
-    state.useless.set(sid, this.#hub.clock.steadyMs())
-    shed(state.useless, uselessMax)
+    state.useless.set(sid, this.#context.clock.steadyMs())
+    shed(state.useless, maxIgnored)
   }
 
-  /** What was not wanted may be wanted now. */
+  /** Allows ignored items to be requested again. */
   reconsider(): void {
-    for (const { useless } of this.#states.values()) useless.clear()
+    for (const { useless: ignored } of this.#states.values()) ignored.clear()
   }
 
-  /** Members of a set that a peer listed and did not give. */
+  /** Number of items in a set that the peer announced but has not delivered. */
   unanswered(peer: Peer, set: string): number {
-    const nowMs = this.#hub.clock.steadyMs()
+    const nowMs = this.#context.clock.steadyMs()
     let count = 0
-    for (const wish of this.#states.get(peer)?.wishes.values() ?? []) {
-      if (wish.set === set && !this.#isOver(wish, nowMs)) count++
+    for (const want of this.#states.get(peer)?.wishes.values() ?? []) {
+      if (want.set === set && !this.#isExpired(want, nowMs)) count++
     }
     return count
   }
 
-  /** One peer per turn. */
-  #ask(): void {
-    const nowMs = this.#hub.clock.steadyMs()
+  /** Sends a request to at most one peer per call. */
+  #requestNext(): void {
+    const nowMs = this.#context.clock.steadyMs()
     const states = [...this.#states]
     for (let step = 0; step < states.length; step++) {
-      const [peer, state] = states[this.#turn++ % states.length] ?? []
-      if (peer !== undefined && state !== undefined && this.#askOne(peer, state, nowMs)) break
+      const [peer, state] = states[this.#cursor++ % states.length] ?? []
+      if (peer !== undefined && state !== undefined && this.#requestFrom(peer, state, nowMs)) break
     }
-    const open = states.flatMap(([, { wishes }]) => [...wishes.values()])
-    if (open.some(({ tries }) => tries === 0)) {
-      this.#later.once('ask', askEveryMs, () => this.#ask())
-    } else if (open.some(({ tries }) => tries < triesMax)) {
-      this.#later.once('ask', answerMs, () => this.#ask())
+    const pending = states.flatMap(([, { wishes: wants }]) => [...wants.values()])
+    if (pending.some(({ tries }) => tries === 0)) {
+      this.#timers.once('ask', askEveryMs, () => this.#requestNext())
+    } else if (pending.some(({ tries }) => tries < triesMax)) {
+      this.#timers.once('ask', retryMs, () => this.#requestNext())
     }
   }
 
-  #askOne(peer: Peer, state: State, nowMs: number): boolean {
+  #requestFrom(peer: Peer, state: State, nowMs: number): boolean {
     const due: string[] = []
-    for (const [sid, wish] of state.wishes) {
-      if (this.#isOver(wish, nowMs)) state.wishes.delete(sid)
-      else if (wish.tries === 0) due.push(sid)
-      else if (wish.tries < triesMax && nowMs >= wish.askedMs + answerMs) due.push(sid)
+    for (const [sid, want] of state.wishes) {
+      if (this.#isExpired(want, nowMs)) state.wishes.delete(sid)
+      else if (want.tries === 0) due.push(sid)
+      else if (want.tries < triesMax && nowMs >= want.askedMs + retryMs) due.push(sid)
     }
     const sids = due.slice(0, state.asking.takeSome(Math.min(due.length, haveMax)))
     if (sids.length === 0) return false
     for (const sid of sids) {
-      const wish = state.wishes.get(sid)
-      if (wish !== undefined) Object.assign(wish, { askedMs: nowMs, tries: wish.tries + 1 })
+      const want = state.wishes.get(sid)
+      if (want !== undefined) Object.assign(want, { askedMs: nowMs, tries: want.tries + 1 })
     }
-    this.#asked(peer, sids.length)
+    this.#onRequest(peer, sids.length)
     peer.send(FRAME.want, encodeWant(sids.map(fromHex)))
     return true
   }
 
-  #isOver(wish: Wish, nowMs: number): boolean {
-    return nowMs >= wish.listedMs + this.#hub.scaled(wishMs)
+  #isExpired(want: Want, nowMs: number): boolean {
+    return nowMs >= want.listedMs + this.#context.scaled(wantTtlMs)
   }
 
-  #isUseless(state: State, sid: string, nowMs: number): boolean {
+  #isIgnored(state: State, sid: string, nowMs: number): boolean {
     const atMs = state.useless.get(sid)
-    return atMs !== undefined && nowMs < atMs + this.#hub.scaled(MINUTE)
+    return atMs !== undefined && nowMs < atMs + this.#context.scaled(MINUTE)
   }
 }

@@ -15,203 +15,204 @@ import { Listener } from './listener.ts'
 import { Moderation } from './moderation.ts'
 import { secure, type DataStream } from './secure.ts'
 
-/** A peer that could not be reached, or hung up at once, is not dialled again for so long. */
-const restMs = 5 * MINUTE
-/** A connection that lasted so long was welcome. */
-const provenMs = 10 * SECOND
-/** One over which nothing went for so long is closed. */
+/** Delay before redialling a peer that was unreachable or disconnected at once. */
+const redialDelayMs = 5 * MINUTE
+/** A connection that closes sooner than this counts as refused. */
+const minHealthyMs = 10 * SECOND
+/** Idle connections are closed after this time. */
 const idleMs = 90 * SECOND
-const lookEveryMs = 30 * SECOND
-/** Both ways between two looks, without anything asked: signs of life, and what is held. */
+const idleCheckIntervalMs = 30 * SECOND
+/** Traffic per check interval that still counts as idle: keep-alives and announcements. */
 const idleBytes = 4_096
 
 type DataOptions = Pick<WireOptions, 'host' | 'dataPort'>
 
 export interface DataPorts {
-  /** The swarm key in use; null where it is an app's, which takes no such connections. */
+  /** The swarm key pair. Null on an app's swarm, which has no data connections. */
   readonly pair: () => KeyPair | null
   readonly opened: (stream: DataStream, peer: Peer) => void
 }
 
-/** What a data connection goes over, and whether it was dialled from here. */
-interface Way {
+interface SocketInfo {
   readonly socket: Socket
   readonly outbound: boolean
 }
 
-/** A peer of the swarm, and the data connection to it. */
-interface Line {
+/** The data connection state of one peer. */
+interface PeerState {
   readonly peer: Peer
-  /** Where it takes them; null: it has not said so. */
+  /** The peer's data port, or null if not announced. */
   port: number | null
   stream: DataStream | null
-  /** The open one was dialled from here. */
+  /** Whether this node dialled `stream`. */
   outbound: boolean
   isDialling: boolean
   openedMs: number
-  /** Not dialled before. */
+  /** Earliest time for the next dial. */
   untilMs: number
   usedMs: number
-  /** Bytes that had passed at the last look. */
+  /** Bytes transferred as of the last idle check. */
   bytes: number
 }
 
 /**
- * Data connections: TCP beside the swarm, for the blocks of releases, which cost less processor
- * time so. There is at most one to each peer, made when that peer is asked for something; only the
- * key of a peer that gossip passes to and from right now opens one, and it ends with that.
+ * Manages TCP connections for release blocks, which use less CPU than swarm connections. Each peer
+ * gets at most one, dialled on demand. Only current gossip peers are accepted, and the connection
+ * closes when the peer leaves.
  */
 export class Data {
-  readonly #hub: Pick<Hub, 'clock' | 'log'>
+  readonly #context: Pick<Hub, 'clock' | 'log'>
   readonly #options: DataOptions
-  readonly #ports: DataPorts
-  readonly #lines = new Map<Peer, Line>()
+  readonly #deps: DataPorts
+  readonly #states = new Map<Peer, PeerState>()
   readonly #listener: Listener
-  readonly #later: Later
-  readonly #moderation: Moderation
+  readonly #timers: Later
+  readonly #readCoalescer: Moderation
 
-  constructor(hub: Pick<Hub, 'clock' | 'log'>, options: DataOptions, ports: DataPorts) {
-    this.#hub = hub
+  constructor(context: Pick<Hub, 'clock' | 'log'>, options: DataOptions, deps: DataPorts) {
+    this.#context = context
     this.#options = options
-    this.#ports = ports
-    this.#later = new Later(hub.clock)
-    this.#moderation = new Moderation(hub.clock)
+    this.#deps = deps
+    this.#timers = new Later(context.clock)
+    this.#readCoalescer = new Moderation(context.clock)
     this.#listener = new Listener({
-      isPeer: (host) => [...this.#lines.keys()].some((peer) => peer.host === host),
-      greet: async (socket) => await this.#greet(socket)
+      isPeer: (host) => [...this.#states.keys()].some((peer) => peer.host === host),
+      greet: async (socket) => await this.#accept(socket)
     })
   }
 
-  /** Listens; where that cannot be it says so, and only the swarm carries bytes to this node. */
+  /** Starts listening. A failure is only logged, since the swarm can carry the blocks. */
   async listen(): Promise<void> {
     const { host, dataPort: port = 'any' } = this.#options
-    if (port === 'off' || this.#ports.pair() === null) return
-    this.#lookLater()
+    if (port === 'off' || this.#deps.pair() === null) return
+    this.#scheduleIdleCheck()
     try {
       await this.#listener.open(host ?? '0.0.0.0', port === 'any' ? 0 : port)
     } catch (error) {
       const text = errorMessage(error)
-      this.#hub.log('gossip-data-port', { port, text })
+      this.#context.log('gossip-data-port', { port, text })
     }
   }
 
-  /** Ends all, and takes none until `listen`. */
+  /** Closes all connections and accepts none until `listen` is called again. */
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.#listener.close()
-    const lines = [...this.#lines.values()]
-    // What is dialled now finds no peer.
-    this.#lines.clear()
-    for (const { stream } of lines) stream?.destroy()
+    const states = [...this.#states.values()]
+    // Clear first, so that dials in progress are discarded.
+    this.#states.clear()
+    for (const { stream } of states) stream?.destroy()
   }
 
   joined(peer: Peer): void {
     const times = { openedMs: 0, untilMs: 0, usedMs: 0, bytes: 0 }
-    const none = { port: null, stream: null, outbound: false, isDialling: false }
-    this.#lines.set(peer, { peer, ...none, ...times })
+    const disconnected = { port: null, stream: null, outbound: false, isDialling: false }
+    this.#states.set(peer, { peer, ...disconnected, ...times })
     const { port } = this.#listener
-    const isAsked = ((peer.hello?.features ?? 0) & HELLO_FEATURE.data) !== 0
-    if (port !== null && isAsked) peer.send(FRAME.data, encodeData(port))
+    const supportsData = ((peer.hello?.features ?? 0) & HELLO_FEATURE.data) !== 0
+    if (port !== null && supportsData) peer.send(FRAME.data, encodeData(port))
   }
 
   left(peer: Peer): void {
-    const line = this.#lines.get(peer)
-    this.#lines.delete(peer)
-    line?.stream?.destroy()
+    const state = this.#states.get(peer)
+    this.#states.delete(peer)
+    state?.stream?.destroy()
   }
 
-  /** DATA of a peer: it is dialled at the address it speaks from, and once told keeps its port. */
+  /**
+   * Handles DATA. The first port announced is kept; the host is always the peer's swarm address.
+   */
   told(peer: Peer, port: number): void {
-    const line = this.#lines.get(peer)
-    if (line !== undefined) line.port ??= port
+    const state = this.#states.get(peer)
+    if (state !== undefined) state.port ??= port
   }
 
-  /** The data connection to a peer that is about to be asked; null while there is none. */
+  /** Returns the data connection to a peer. If there is none, starts dialling and returns null. */
   to(peer: Peer): DataStream | null {
-    const line = this.#lines.get(peer)
-    if (line === undefined) return null
-    line.usedMs = this.#hub.clock.steadyMs()
-    if (line.stream === null) this.#dial(line).catch(inBackground)
-    return line.stream
+    const state = this.#states.get(peer)
+    if (state === undefined) return null
+    state.usedMs = this.#context.clock.steadyMs()
+    if (state.stream === null) this.#dial(state).catch(inBackground)
+    return state.stream
   }
 
-  /** Those that are open. */
+  /** The open connections. */
   get open(): readonly { readonly peer: Peer; readonly stream: DataStream }[] {
-    return [...this.#lines.values()].flatMap(({ peer, stream }) =>
+    return [...this.#states.values()].flatMap(({ peer, stream }) =>
       stream === null ? [] : [{ peer, stream }]
     )
   }
 
-  async #dial(line: Line): Promise<void> {
-    const { clock, log } = this.#hub
-    const { port, peer } = line
-    const pair = this.#ports.pair()
+  async #dial(state: PeerState): Promise<void> {
+    const { clock, log } = this.#context
+    const { port, peer } = state
+    const pair = this.#deps.pair()
     if (this.#options.dataPort === 'off' || pair === null || port === null || peer.host === '')
       return
-    if (line.isDialling || clock.steadyMs() < line.untilMs) return
-    line.isDialling = true
+    if (state.isDialling || clock.steadyMs() < state.untilMs) return
+    state.isDialling = true
     const socket = connect({ host: peer.host, port })
     const stream = await secure(clock, socket, { isInitiator: true, pair })
-    line.isDialling = false
+    state.isDialling = false
     if (stream !== null && equal(stream.remotePublicKey, peer.key)) {
-      return this.#take(line, stream, { socket, outbound: true })
+      return this.#adopt(state, stream, { socket, outbound: true })
     }
     stream?.destroy()
-    line.untilMs = clock.steadyMs() + restMs
+    state.untilMs = clock.steadyMs() + redialDelayMs
     log('gossip-data', { peer: peer.label, port, open: false })
   }
 
-  async #greet(socket: Socket): Promise<void> {
-    const pair = this.#ports.pair()
+  async #accept(socket: Socket): Promise<void> {
+    const pair = this.#deps.pair()
     if (pair === null) return
-    const stream = await secure(this.#hub.clock, socket, { isInitiator: false, pair })
+    const stream = await secure(this.#context.clock, socket, { isInitiator: false, pair })
     if (stream === null) return
-    // A key that came anew has the line of its old connection for a moment more.
-    const line = [...this.#lines.values()].findLast(({ peer }) =>
+    // After a reconnect the old entry lingers briefly, so use the newest.
+    const state = [...this.#states.values()].findLast(({ peer }) =>
       equal(peer.key, stream.remotePublicKey)
     )
-    if (line === undefined) stream.destroy()
-    else this.#take(line, stream, { socket, outbound: false })
+    if (state === undefined) stream.destroy()
+    else this.#adopt(state, stream, { socket, outbound: false })
   }
 
-  #take(line: Line, stream: DataStream, { socket, outbound }: Way): void {
-    const { peer, stream: before } = line
-    // Where both dialled, both keep the one that the lower key did.
-    const isKept = outbound === compare(stream.publicKey, peer.key) < 0
-    const isCrossing = before !== null && line.outbound !== outbound
-    if (this.#lines.get(peer) !== line || (isCrossing && !isKept)) {
+  #adopt(state: PeerState, stream: DataStream, { socket, outbound }: SocketInfo): void {
+    const { peer, stream: existing } = state
+    // If both sides dialled, both keep the connection dialled by the lower key.
+    const isPreferred = outbound === compare(stream.publicKey, peer.key) < 0
+    const isSimultaneous = existing !== null && state.outbound !== outbound
+    if (this.#states.get(peer) !== state || (isSimultaneous && !isPreferred)) {
       stream.destroy()
       return
     }
-    const nowMs = this.#hub.clock.steadyMs()
-    Object.assign(line, { stream, outbound, openedMs: nowMs, usedMs: nowMs, bytes: 0 })
-    before?.destroy()
-    this.#moderation.watch(socket)
-    stream.on('close', () => this.#closed(line, stream))
-    this.#hub.log('gossip-data', { peer: peer.label, outbound, open: true })
-    this.#ports.opened(stream, peer)
+    const nowMs = this.#context.clock.steadyMs()
+    Object.assign(state, { stream, outbound, openedMs: nowMs, usedMs: nowMs, bytes: 0 })
+    existing?.destroy()
+    this.#readCoalescer.watch(socket)
+    stream.on('close', () => this.#onClose(state, stream))
+    this.#context.log('gossip-data', { peer: peer.label, outbound, open: true })
+    this.#deps.opened(stream, peer)
   }
 
-  #closed(line: Line, stream: DataStream): void {
-    if (line.stream !== stream) return
-    line.stream = null
-    const nowMs = this.#hub.clock.steadyMs()
-    if (nowMs - line.openedMs < provenMs) line.untilMs = nowMs + restMs
+  #onClose(state: PeerState, stream: DataStream): void {
+    if (state.stream !== stream) return
+    state.stream = null
+    const nowMs = this.#context.clock.steadyMs()
+    if (nowMs - state.openedMs < minHealthyMs) state.untilMs = nowMs + redialDelayMs
   }
 
-  #lookLater(): void {
-    this.#later.once('look', lookEveryMs, () => {
-      for (const line of this.#lines.values()) this.#look(line)
-      this.#lookLater()
+  #scheduleIdleCheck(): void {
+    this.#timers.once('look', idleCheckIntervalMs, () => {
+      for (const state of this.#states.values()) this.#closeIfIdle(state)
+      this.#scheduleIdleCheck()
     })
   }
 
-  #look(line: Line): void {
-    if (line.stream === null) return
-    const nowMs = this.#hub.clock.steadyMs()
-    const bytes = line.stream.rawBytesRead + line.stream.rawBytesWritten
-    if (bytes - line.bytes > idleBytes) line.usedMs = nowMs
-    line.bytes = bytes
-    if (nowMs - line.usedMs >= idleMs) line.stream.destroy()
+  #closeIfIdle(state: PeerState): void {
+    if (state.stream === null) return
+    const nowMs = this.#context.clock.steadyMs()
+    const bytes = state.stream.rawBytesRead + state.stream.rawBytesWritten
+    if (bytes - state.bytes > idleBytes) state.usedMs = nowMs
+    state.bytes = bytes
+    if (nowMs - state.usedMs >= idleMs) state.stream.destroy()
   }
 }

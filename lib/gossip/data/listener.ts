@@ -2,49 +2,49 @@ import { createServer, type Server, type Socket } from 'node:net'
 import { inBackground } from '../../base/life.ts'
 import { noop } from '../../base/noop.ts'
 
-/** Handshakes under way at one time; one more, and the oldest gives way. */
-const greetingMax = 32
+/** Beyond this many pending handshakes, the oldest is dropped. */
+const maxPendingHandshakes = 32
 
 export interface ListenerPorts {
-  /** Whether a peer of the swarm speaks from this address; nobody else is listened to. */
+  /** Whether a swarm peer has this address. Other connections are refused. */
   readonly isPeer: (host: string) => boolean
-  /** Greets whoever is at the other end; done when its key is proved, or the socket closed. */
+  /** Runs the handshake. Resolves once the peer is authenticated or the socket is closed. */
   readonly greet: (socket: Socket) => Promise<void>
 }
 
 /**
- * The TCP port for data connections. A flood of strangers costs an `accept` each; one from the
- * address of a peer costs handshakes, of which few are under way, so that an honest one, which
- * takes two ways of a packet, gets through.
+ * The TCP server for data connections. A connection from an unknown address costs only an `accept`.
+ * Pending handshakes are capped and evicted oldest first, so an honest one, which takes a single
+ * round trip, completes even during a flood.
  */
 export class Listener {
-  readonly #ports: ListenerPorts
-  readonly #greeting = new Set<Socket>()
+  readonly #deps: ListenerPorts
+  readonly #handshaking = new Set<Socket>()
   #server: Server | null = null
 
-  constructor(ports: ListenerPorts) {
-    this.#ports = ports
+  constructor(deps: ListenerPorts) {
+    this.#deps = deps
   }
 
-  /** The port it listens on; null while it does not. */
+  /** Null while not listening. */
   get port(): number | null {
     const address = this.#server?.address() ?? null
     return typeof address === 'object' ? (address?.port ?? null) : null
   }
 
-  /** Handshakes under way. */
+  /** Number of pending handshakes. */
   get greeting(): number {
-    return this.#greeting.size
+    return this.#handshaking.size
   }
 
-  /** Throws what the system says, if this port cannot be had; 0 is any free one. */
+  /** Port 0 picks a free port. Throws the system error if binding fails. */
   async open(host: string, port: number): Promise<void> {
     this.close()
     const server = createServer((socket) => this.#accept(socket))
     this.#server = server
     await new Promise<void>((resolve, reject) => {
       server.on('error', reject)
-      // It may be closed before it listens.
+      // The server may be closed before it starts listening.
       server.once('close', resolve)
       server.listen({ host, port }, resolve)
     })
@@ -53,21 +53,21 @@ export class Listener {
   close(): void {
     this.#server?.close()
     this.#server = null
-    for (const socket of this.#greeting) socket.destroy()
+    for (const socket of this.#handshaking) socket.destroy()
   }
 
   #accept(socket: Socket): void {
     // A broken socket closes, and the peer falls back to the swarm connection.
     socket.on('error', noop)
-    if (!this.#ports.isPeer(socket.remoteAddress ?? '')) {
+    if (!this.#deps.isPeer(socket.remoteAddress ?? '')) {
       socket.destroy()
       return
     }
-    const [oldest] = this.#greeting
-    if (this.#greeting.size >= greetingMax) oldest?.destroy()
-    this.#greeting.add(socket)
-    const over = (): boolean => this.#greeting.delete(socket)
-    socket.once('close', over)
-    this.#ports.greet(socket).finally(over).catch(inBackground)
+    const [oldest] = this.#handshaking
+    if (this.#handshaking.size >= maxPendingHandshakes) oldest?.destroy()
+    this.#handshaking.add(socket)
+    const untrack = (): boolean => this.#handshaking.delete(socket)
+    socket.once('close', untrack)
+    this.#deps.greet(socket).finally(untrack).catch(inBackground)
   }
 }

@@ -1,127 +1,126 @@
 import type { Socket } from 'node:net'
 import type { Clock } from '../../base/ports.ts'
 
-/** A socket is read again after this time at the latest, and a step more. */
-const pauseMostMs = 100
-/** Long pauses end at steps of the clock that all share: who is woken does the work of many. */
+/** Longest pause, before rounding up to `stepMs`. */
+const maxPauseMs = 100
+/** Long pauses end on multiples of this, so that one wake-up serves many sockets. */
 const stepMs = 25
-/** Below this a pause saves nothing. */
-const leastMs = 4
-/** Up to so many bytes per millisecond, systems hold for a socket what comes in a long pause. */
+/** Shorter pauses save nothing. */
+const minPauseMs = 4
+/** Up to this many bytes per millisecond, the kernel can buffer a full-length pause. */
 const slowRate = 4_000
-/** Above it so much may come in a pause, or its sender would stop. */
-const cameBytes = 49_152
-/** So much may go in a pause: who fetches has more than that on its way, and nothing runs dry. */
-const wentBytes = 262_144
-/** How much goes over a socket is measured for so long. */
+/** At higher rates, at most this much may arrive per pause, or the sender would stall. */
+const maxReceivedPerPause = 49_152
+/** Bytes sent per pause. Downloaders request more than this ahead, so uploads do not stall. */
+const maxSentPerPause = 262_144
+/** Length of one throughput measurement. */
 const measureMs = 250
-/** Every so many measures one is without pauses, which may have slowed what they measured. */
-const freeEvery = 8
-/** What a system hands out at once; whoever gets that much has more waiting. */
-const fullBytes = 65_536
+/** Every nth measurement runs without pauses, since pausing may lower the measured rate. */
+const probeEvery = 8
+/** A read of this size means that more data is waiting. */
+const fullReadBytes = 65_536
 
-/** What moves a socket's reading: Node's own handle, which no public call stops at once. */
+/** Node's internal socket handle. No public API stops reading immediately. */
 interface Handle {
-  /** Node wants to read; false where whoever reads is behind. */
+  /** False while the consumer applies back-pressure. */
   readonly reading: boolean
   readStart(): number
   readStop(): number
 }
 
-interface Line {
+interface SocketState {
   readonly socket: Socket
   sinceMs: number
-  /** What the socket had read and written at `sinceMs`. */
+  /** The socket's byte counters at `sinceMs`. */
   came: number
   went: number
   measures: number
-  /** By the last measure; 0: read whatever comes. */
+  /** Pause length from the last measurement. 0 disables pausing. */
   waitMs: number
 }
 
 /**
- * Reads data connections in turns while much goes over them, as network cards moderate their
- * interrupts: a packet that is read by itself wakes everything behind it, up to the disk, for a
- * fortieth of a block. Measured with eight nodes that fetch 20 MB at 16 Mbit/s: three tenths less
- * processor time, and the last of them done at the same moment (`bench:spread`).
+ * Batches reads on busy data connections by pausing them briefly, like interrupt moderation in a
+ * network card. Otherwise each packet, a fortieth of a block, wakes the whole pipeline. With eight
+ * nodes fetching 20 MB at 16 Mbit/s this saves 30% CPU and takes no longer (`bench:spread`).
  *
- * Whoever exchanges little waits for nothing, and the quicker a connection, the shorter its pauses.
+ * Quiet connections are not paused, and faster connections get shorter pauses.
  */
 export class Moderation {
   readonly #clock: Clock
-  /** When each is read again. */
+  /** Resume time of each paused socket. */
   readonly #paused = new Map<Socket, number>()
-  #next: { readonly atMs: number; readonly cancel: () => void } | null = null
+  #timer: { readonly atMs: number; readonly cancel: () => void } | null = null
 
   constructor(clock: Clock) {
     this.#clock = clock
   }
 
-  /** From now on until it closes. */
+  /** Coalesces reads on a socket until it closes. */
   watch(socket: Socket): void {
     const nowMs = this.#clock.steadyMs()
-    const line: Line = { socket, sinceMs: nowMs, came: 0, went: 0, measures: 0, waitMs: 0 }
-    socket.on('data', ({ length }) => this.#read(line, length))
+    const state: SocketState = { socket, sinceMs: nowMs, came: 0, went: 0, measures: 0, waitMs: 0 }
+    socket.on('data', ({ length }) => this.#onData(state, length))
     socket.once('close', () => this.#paused.delete(socket))
   }
 
-  #read(line: Line, bytes: number): void {
+  #onData(state: SocketState, bytes: number): void {
     const nowMs = this.#clock.steadyMs()
-    const waitMs = waitOf(line, nowMs)
-    if (bytes >= fullBytes || waitMs < leastMs) return
-    const handle = handleOf(line.socket)
+    const waitMs = pauseLength(state, nowMs)
+    if (bytes >= fullReadBytes || waitMs < minPauseMs) return
+    const handle = getHandle(state.socket)
     if (handle === null || handle.readStop() !== 0) return
     const atMs = nowMs + Math.ceil(waitMs)
-    this.#paused.set(line.socket, waitMs < stepMs ? atMs : Math.ceil(atMs / stepMs) * stepMs)
-    this.#wake(nowMs)
+    this.#paused.set(state.socket, waitMs < stepMs ? atMs : Math.ceil(atMs / stepMs) * stepMs)
+    this.#scheduleResume(nowMs)
   }
 
-  /** Sees to it that whoever is first is read in time. */
-  #wake(nowMs: number): void {
+  /** Sets the timer for the earliest resume time. */
+  #scheduleResume(nowMs: number): void {
     const atMs = Math.min(...this.#paused.values())
-    if (atMs === Infinity || (this.#next !== null && this.#next.atMs <= atMs)) return
-    this.#next?.cancel()
-    this.#next = { atMs, cancel: this.#clock.after(atMs - nowMs, () => this.#readDue()) }
+    if (atMs === Infinity || (this.#timer !== null && this.#timer.atMs <= atMs)) return
+    this.#timer?.cancel()
+    this.#timer = { atMs, cancel: this.#clock.after(atMs - nowMs, () => this.#resumeDue()) }
   }
 
-  #readDue(): void {
-    this.#next = null
+  #resumeDue(): void {
+    this.#timer = null
     const nowMs = this.#clock.steadyMs()
     for (const [socket, atMs] of this.#paused) {
       if (atMs > nowMs) continue
       this.#paused.delete(socket)
-      const handle = handleOf(socket)
+      const handle = getHandle(socket)
       if (handle?.reading === true) handle.readStart()
     }
-    this.#wake(nowMs)
+    this.#scheduleResume(nowMs)
   }
 }
 
-/** How long it may be left alone, in milliseconds. */
-function waitOf(line: Line, nowMs: number): number {
-  const elapsedMs = nowMs - line.sinceMs
-  if (elapsedMs < measureMs) return line.waitMs
-  const { bytesRead, bytesWritten } = line.socket
-  const came = (bytesRead - line.came) / elapsedMs
-  const went = (bytesWritten - line.went) / elapsedMs
-  // After a long silence it is as if it had just been opened.
-  line.measures = elapsedMs < 4 * measureMs ? line.measures + 1 : 0
-  const isFree = line.measures % freeEvery === 0
-  const most = Math.min(pauseMostMs, wentBytes / went)
-  line.waitMs = isFree ? 0 : came <= slowRate ? most : Math.min(most, cameBytes / came)
-  line.sinceMs = nowMs
-  line.came = bytesRead
-  line.went = bytesWritten
-  return line.waitMs
+/** Updates the measurement if due and returns the pause length in milliseconds. */
+function pauseLength(state: SocketState, nowMs: number): number {
+  const elapsedMs = nowMs - state.sinceMs
+  if (elapsedMs < measureMs) return state.waitMs
+  const { bytesRead, bytesWritten } = state.socket
+  const receiveRate = (bytesRead - state.came) / elapsedMs
+  const sendRate = (bytesWritten - state.went) / elapsedMs
+  // After a long idle period, treat the socket as new.
+  state.measures = elapsedMs < 4 * measureMs ? state.measures + 1 : 0
+  const isProbe = state.measures % probeEvery === 0
+  const limitMs = Math.min(maxPauseMs, maxSentPerPause / sendRate)
+  state.waitMs = isProbe ? 0 : receiveRate <= slowRate ? limitMs : Math.min(limitMs, maxReceivedPerPause / receiveRate)
+  state.sinceMs = nowMs
+  state.came = bytesRead
+  state.went = bytesWritten
+  return state.waitMs
 }
 
-/** Null where this Node has no such thing: then every packet is read as it comes. */
-function handleOf(socket: Socket): Handle | null {
+/** Returns null if this Node version has no such handle, which disables coalescing. */
+function getHandle(socket: Socket): Handle | null {
   // oxlint-disable-next-line no-underscore-dangle -- Node's name; `test/contract` holds it
   const handle = (socket as unknown as { readonly _handle?: Partial<Handle> | null })._handle
-  const isKnown =
+  const isSupported =
     typeof handle?.readStart === 'function' &&
     typeof handle.readStop === 'function' &&
     typeof handle.reading === 'boolean'
-  return isKnown ? (handle as Handle) : null
+  return isSupported ? (handle as Handle) : null
 }

@@ -4,43 +4,43 @@ import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import type { KeyPair } from '../../trust/keys.ts'
 
-/** Both ends prove their keys within this time: three ways of a packet. */
-const withinMs = 2 * SECOND
-/** An end that says nothing says so this often; one that does not even do that is gone. */
+/** Time allowed for the three handshake messages. */
+const handshakeTimeoutMs = 2 * SECOND
+/** An idle side sends keep-alives, so longer silence means that the connection is dead. */
 const keepAliveMs = 5 * SECOND
-const silentMs = 20 * SECOND
+const idleTimeoutMs = 20 * SECOND
 
-/** A data connection: a stream that cores replicate over, as they do over those of the swarm. */
+/** An encrypted data connection. Cores replicate over it as over a swarm stream. */
 export type DataStream = SecretStream
 
-interface End {
+interface HandshakeOptions {
   /** This end dialled. */
   readonly isInitiator: boolean
-  /** The key of this node on the swarm. */
+  /** This node's swarm key pair. */
   readonly pair: KeyPair
 }
 
-/** Noise over a TCP socket; null, and the socket closed, if the other end proves no key in time. */
+/** Runs a Noise handshake on a socket. On failure or timeout, closes it and returns null. */
 export async function secure(
   clock: Clock,
   socket: Socket,
-  { isInitiator, pair }: End
+  { isInitiator, pair }: HandshakeOptions
 ): Promise<DataStream | null> {
-  // Requests are small and must not wait for each other.
+  // Requests are small, so Nagle's algorithm would delay them.
   socket.setNoDelay(true)
   const stream = new SecretStream(isInitiator, socket, {
     keyPair: { publicKey: pair.key, secretKey: pair.secret },
     keepAlive: keepAliveMs
   })
-  stream.on('error', closes)
-  const cancel = clock.after(withinMs, () => stream.destroy())
+  stream.on('error', ignoreError)
+  const cancel = clock.after(handshakeTimeoutMs, () => stream.destroy())
   const isOpen = await stream.opened
   cancel()
   if (!isOpen) return null
-  stream.setTimeout(silentMs)
+  stream.setTimeout(idleTimeoutMs)
   return stream
 }
 
-function closes(): void {
-  // Whatever broke a data connection, the one of the swarm goes on.
+function ignoreError(): void {
+  // The swarm connection takes over when a data connection fails.
 }

@@ -3,29 +3,28 @@ import type { Links } from '../links.ts'
 import type { Peer } from '../peer.ts'
 import type { Data } from './data.ts'
 
-/** What a replicating room learns of a stream. */
 interface StreamInfo {
   readonly key: Bytes
   readonly outbound: boolean
-  /** It runs a release older than the newest completed one, as far as it says now. */
+  /** Whether the peer currently reports a release older than the newest completed one. */
   readonly isBehind: boolean
-  /** It lies beside the peer's connection of the swarm, for what is asked of this peer. */
+  /** True for a data connection, false for a swarm connection. */
   readonly isData: boolean
-  /** The open data connection to the same peer, or null; asking has one made where it can be. */
+  /** Returns the peer's data connection, or null. Starts one if possible. */
   data(): object | null
 }
 
 export type StreamListener = (stream: object, info: StreamInfo) => void
 
 interface Sources {
-  /** Those of the swarm. */
+  /** Swarm connections. */
   readonly links: Pick<Links, 'streams'>
   readonly data: Data
 }
 
-/** Hands the streams of peers to whoever replicates, early or late. */
+/** Notifies listeners of the streams available for replication. */
 export class Streams {
-  /** They are made later than this. */
+  /** Lazy, because the sources are constructed after this object. */
   readonly #sources: () => Sources
   readonly #listeners = new Set<StreamListener>()
 
@@ -33,21 +32,21 @@ export class Streams {
     this.#sources = sources
   }
 
-  /** Calls `fn` for every stream from now on, those already there included. */
+  /** Calls `fn` for every existing and future stream. */
   on(fn: StreamListener): () => void {
     this.#listeners.add(fn)
     const { links, data } = this.#sources()
-    for (const { stream, peer } of links.streams) fn(stream, this.#infoOf(peer, false))
-    for (const { stream, peer } of data.open) fn(stream, this.#infoOf(peer, true))
+    for (const { stream, peer } of links.streams) fn(stream, this.#describe(peer, false))
+    for (const { stream, peer } of data.open) fn(stream, this.#describe(peer, true))
     return () => this.#listeners.delete(fn)
   }
 
   opened(stream: object, peer: Peer, isData: boolean): void {
-    const info = this.#infoOf(peer, isData)
+    const info = this.#describe(peer, isData)
     for (const fn of this.#listeners) fn(stream, info)
   }
 
-  #infoOf(peer: Peer, isData: boolean): StreamInfo {
+  #describe(peer: Peer, isData: boolean): StreamInfo {
     return {
       key: peer.key,
       outbound: peer.outbound,

@@ -1,3 +1,4 @@
+/** Parses and formats peer addresses. */
 import { fromHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { fromName, toName } from '../../trust/names.ts'
@@ -7,35 +8,35 @@ export interface HostPort {
   readonly port: number
 }
 
-/** A peer that is dialled whatever any DHT says. */
+/** A peer that is dialled directly, without a DHT lookup. */
 export interface StaticPeer extends HostPort {
   /** Its swarm key. */
   readonly key: Bytes
 }
 
-/** `HOST:PORT#KEY` as it is printed and put into config files; the key in z-base-32. */
+/** Formats `HOST:PORT#KEY`, with the key in z-base-32. */
 export function formatPeer({ host, port, key }: StaticPeer): string {
   return `${host}:${port}#${toName(key)}`
 }
 
-/** Reads `HOST:PORT#KEY`, the key in z-base-32 or hex; throws `USAGE`. */
+/** Parses `HOST:PORT#KEY`, with the key in z-base-32 or hex. Throws `USAGE`. */
 export function parsePeer(text: string): StaticPeer {
-  const cut = text.indexOf('#')
-  if (cut < 0) throw unusable(text, 'need HOST:PORT#KEY')
-  const keyText = text.slice(cut + 1)
+  const separator = text.indexOf('#')
+  if (separator < 0) throw addressError(text, 'need HOST:PORT#KEY')
+  const keyText = text.slice(separator + 1)
   const key = /^[0-9a-f]{64}$/.test(keyText) ? fromHex(keyText) : fromName(keyText)
-  return { ...parseHostPort(text.slice(0, cut)), key }
+  return { ...parseHostPort(text.slice(0, separator)), key }
 }
 
-/** Reads `HOST:PORT`, a name or an IPv4 address; throws `USAGE`. */
+/** Parses `HOST:PORT`, where the host is a name or an IPv4 address. Throws `USAGE`. */
 export function parseHostPort(text: string): HostPort {
   const match = /^([a-z0-9](?:[a-z0-9.-]*[a-z0-9])?):(\d{1,5})$/i.exec(text)
   const [, host, digits] = match ?? []
   const port = Number(digits)
-  if (host === undefined || port < 1 || port > 65_535) throw unusable(text, 'need HOST:PORT')
+  if (host === undefined || port < 1 || port > 65_535) throw addressError(text, 'need HOST:PORT')
   return { host, port }
 }
 
-function unusable(text: string, need: string): OtaError {
-  return new OtaError('USAGE', `peer address ${JSON.stringify(text.slice(0, 200))}: ${need}`)
+function addressError(text: string, problem: string): OtaError {
+  return new OtaError('USAGE', `peer address ${JSON.stringify(text.slice(0, 200))}: ${problem}`)
 }

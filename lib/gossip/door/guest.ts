@@ -8,25 +8,25 @@ import type { Door } from './swarm.ts'
 import { Topics } from './topics.ts'
 
 /**
- * The topic of a network on the swarm of an app. Its connections carry other things as well, so
- * whoever is no peer of ours is left alone: only our channel on it is closed.
+ * Joins the network's topic on a hyperswarm owned by the embedding app. The app uses the same
+ * connections, so only the gossip channel is ever closed, never a connection.
  */
 export class GuestSwarm implements Door {
   readonly #swarm: Hyperswarm
   readonly #onConnection: (stream: Connection) => void
   readonly #topics: Topics
-  #meetings: readonly Meeting[]
+  #subscriptions: readonly Meeting[]
   #isClosed = false
 
-  /** `swarm` is a hyperswarm; the public types do not mention the package. */
+  /** `swarm` is typed as `object` so that the public types do not depend on hyperswarm. */
   constructor(network: Bytes, swarm: object, onConnection: (stream: Connection) => void) {
-    this.#meetings = [{ topic: topicOf(network), announces: true }]
+    this.#subscriptions = [{ topic: topicOf(network), announces: true }]
     this.#swarm = swarm as Hyperswarm
     this.#topics = new Topics(this.#swarm)
     this.#onConnection = onConnection
   }
 
-  /** Only the app signs with its key. */
+  /** The app's secret key is never used. */
   readonly pair = null
 
   /** The swarm key of the app. */
@@ -37,37 +37,36 @@ export class GuestSwarm implements Door {
   async open(onError: (error: unknown) => void): Promise<void> {
     this.#swarm.on('connection', this.#onConnection)
     for (const connection of this.#swarm.connections) this.#onConnection(connection)
-    this.#topics.meet(this.#meetings, onError)
+    this.#topics.meet(this.#subscriptions, onError)
   }
 
   refresh(onError: (error: unknown) => void): void {
     this.#topics.refresh(onError)
   }
 
-  meet(meetings: readonly Meeting[], onError: (error: unknown) => void): void {
-    this.#meetings = meetings
-    if (!this.#isClosed) this.#topics.meet(meetings, onError)
+  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+    this.#subscriptions = subscriptions
+    if (!this.#isClosed) this.#topics.meet(subscriptions, onError)
   }
 
-  /** The connections are the app's: it alone puts its swarm to sleep. */
+  /** Only leaves the topics. Suspending the swarm is up to the app. */
   async suspend(): Promise<void> {
     await this.#topics.leave()
   }
 
   async resume(): Promise<void> {
     // If leaving fails, the topic is left when its records expire.
-    if (!this.#isClosed) this.#topics.meet(this.#meetings, noop)
+    if (!this.#isClosed) this.#topics.meet(this.#subscriptions, noop)
   }
 
-  /** An app's swarm has static peers of its own. */
   revisit(): void {
-    // Nothing to dial here.
+    // The app manages its own static peers.
   }
 
-  /** The key is the app's and stays; the topic is looked up and announced anew. */
+  /** Rejoins the topics. The key belongs to the app and cannot be rotated. */
   async renew(onError: (error: unknown) => void): Promise<boolean> {
     await this.#topics.leave().catch(onError)
-    if (!this.#isClosed) this.#topics.meet(this.#meetings, onError)
+    if (!this.#isClosed) this.#topics.meet(this.#subscriptions, onError)
     return false
   }
 
@@ -83,7 +82,7 @@ export class GuestSwarm implements Door {
     this.#swarm.leavePeer(key)
   }
 
-  /** The app knows its own address. */
+  /** The address is managed by the app. */
   address(): null {
     return null
   }

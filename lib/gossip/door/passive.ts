@@ -7,47 +7,45 @@ import type { Peer } from '../peer.ts'
 import { pick } from '../pick.ts'
 import type { Hub } from '../ports.ts'
 
-/** Peers kept from one start to the next. */
-const passiveMax = 256
-/** Who stayed that long is worth a place: a passer-by, or somebody who floods, is not. */
-const worthMs = 10 * MINUTE
+const maxCachedPeers = 256
+/** A peer must stay connected this long to be cached, which excludes transient peers and floods. */
+const minConnectedMs = 10 * MINUTE
 
-/** Time in which a kept peer must have answered, or its place is for another. */
-const answerMs = 15 * SECOND
+/** A cached peer that does not connect within this time is removed. */
+const dialTimeoutMs = 15 * SECOND
 
-/** The way to a kept peer. */
 export interface PassiveDials {
   visit(peer: StaticPeer): void
   forget(key: Bytes): void
 }
 
-/** Where the view lies between two starts; a cache, which may be lost. */
+/** Persistence for the cache. Losing it is harmless. */
 export interface PassiveStore {
-  /** `HOST:PORT#KEY` as kept last; what cannot be read counts as absent. */
+  /** The saved `HOST:PORT#KEY` addresses. Invalid entries are ignored. */
   readonly kept: readonly string[]
   readonly keep: (peers: readonly string[]) => void
 }
 
 /**
- * The passive view: peers one was connected to for ten minutes and that keep their key, so that a
- * node that starts finds somebody without asking whoever surrounds the topic (S37). A new one takes
- * the place of a random one, so that nobody can push all others out by coming last.
+ * Remembers long-lived peers with stable keys across restarts, so that a node can reconnect even if
+ * an attacker dominates the DHT topic (S37). Eviction is random, so recent arrivals cannot displace
+ * all other entries.
  */
 export class Passive {
-  readonly #hub: Pick<Hub, 'clock' | 'dice'>
+  readonly #context: Pick<Hub, 'clock' | 'dice'>
   readonly #store: PassiveStore
-  readonly #dials: PassiveDials
-  readonly #later: Later
+  readonly #dialler: PassiveDials
+  readonly #timers: Later
   readonly #connected = new Set<string>()
   readonly #peers = new Map<string, StaticPeer>()
 
-  constructor(hub: Pick<Hub, 'clock' | 'dice'>, store: PassiveStore, dials: PassiveDials) {
-    this.#hub = hub
+  constructor(context: Pick<Hub, 'clock' | 'dice'>, store: PassiveStore, dialler: PassiveDials) {
+    this.#context = context
     this.#store = store
-    this.#dials = dials
-    this.#later = new Later(hub.clock)
-    for (const text of store.kept.slice(0, passiveMax)) {
-      const peer = readPeer(text)
+    this.#dialler = dialler
+    this.#timers = new Later(context.clock)
+    for (const text of store.kept.slice(0, maxCachedPeers)) {
+      const peer = tryParsePeer(text)
       if (peer !== null) this.#peers.set(toHex(peer.key), peer)
     }
   }
@@ -57,26 +55,26 @@ export class Passive {
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
   }
 
-  /** Dials `count` of those that are not connected, at random; who does not answer is forgotten. */
+  /** Dials `count` random cached peers that are not connected, and removes those that fail. */
   visit(count: number): void {
-    const away = [...this.#peers].filter(([name]) => !this.#connected.has(name))
-    for (const [name, peer] of pick(this.#hub.dice, away, count)) {
-      this.#dials.visit(peer)
-      this.#later.once(`visit ${name}`, answerMs, () => {
-        this.#dials.forget(peer.key)
-        if (!this.#connected.has(name)) this.#forget(name)
+    const disconnected = [...this.#peers].filter(([name]) => !this.#connected.has(name))
+    for (const [name, peer] of pick(this.#context.dice, disconnected, count)) {
+      this.#dialler.visit(peer)
+      this.#timers.once(`visit ${name}`, dialTimeoutMs, () => {
+        this.#dialler.forget(peer.key)
+        if (!this.#connected.has(name)) this.#remove(name)
       })
     }
   }
 
   joined(peer: Peer): void {
     this.#connected.add(toHex(peer.key))
-    const keeps = ((peer.hello?.roles ?? 0) & HELLO_ROLE.keepsKey) !== 0
-    if (!keeps || peer.host === '' || peer.port === 0) return
-    this.#later.after(worthMs, () => {
+    const hasStableKey = ((peer.hello?.roles ?? 0) & HELLO_ROLE.keepsKey) !== 0
+    if (!hasStableKey || peer.host === '' || peer.port === 0) return
+    this.#timers.after(minConnectedMs, () => {
       if (peer.ready) this.#add({ key: peer.key, host: peer.host, port: peer.port })
     })
   }
@@ -85,16 +83,16 @@ export class Passive {
     this.#connected.delete(toHex(peer.key))
   }
 
-  #forget(name: string): void {
+  #remove(name: string): void {
     if (this.#peers.delete(name)) this.#save()
   }
 
   #add(peer: StaticPeer): void {
     const name = toHex(peer.key)
     const isNew = !this.#peers.has(name)
-    const isFull = isNew && this.#peers.size >= passiveMax
-    const [out] = isFull ? pick(this.#hub.dice, [...this.#peers.keys()], 1) : []
-    if (out !== undefined) this.#peers.delete(out)
+    const isFull = isNew && this.#peers.size >= maxCachedPeers
+    const [evicted] = isFull ? pick(this.#context.dice, [...this.#peers.keys()], 1) : []
+    if (evicted !== undefined) this.#peers.delete(evicted)
     this.#peers.set(name, peer)
     this.#save()
   }
@@ -104,11 +102,11 @@ export class Passive {
   }
 }
 
-function readPeer(text: string): StaticPeer | null {
+function tryParsePeer(text: string): StaticPeer | null {
   try {
     return parsePeer(text)
   } catch {
-    // A line that is no address, from a file that is only a cache.
+    // The file is only a cache, so skip invalid lines.
     return null
   }
 }

@@ -12,97 +12,98 @@ import { topicOf, type Meeting } from './shards.ts'
 import { Topics } from './topics.ts'
 
 /**
- * hyperswarm counts inbound connections against `maxPeers` and up to four-fold with explicit peers,
- * but stops only our own dials with it: 4 × 48 must stay below, or strangers stop us (S86).
+ * Hyperswarm counts inbound connections against `maxPeers`, up to fourfold with explicit peers, but
+ * enforces it only on outbound dials. It must exceed 4 × 48, or inbound peers could stop this node
+ * from dialling (S86).
  */
 const maxPeers = 256
 /**
- * Dials by lookup stop here; four places stay for peers that are dialled by name, which hyperswarm
- * does not count against its limit: 32 nodes that started together had up to 18 (test:swarm).
+ * Limit on dials from topic lookups. Four slots are reserved for explicit peers, which hyperswarm
+ * does not count: 32 nodes starting together reached up to 18 connections (test:swarm).
  */
-const lookedUpMax = peersOutMax - 4
-/** Waits before a lost or unreached peer is dialled again; static peers repeat the last one. */
+const maxLookupConnections = peersOutMax - 4
+/** Redial delays. Static peers repeat the last one indefinitely. */
 const backoffs = [SECOND, 2 * SECOND, 5 * SECOND, 10 * SECOND]
-/** A name that the system does not know now is asked for again. */
-const lookupEveryMs = 30 * SECOND
-/** Time for taking our announcements back at the end. */
-const goodbyeMs = 1_500
+/** Retry interval for a failed DNS lookup. */
+const dnsRetryMs = 30 * SECOND
+/** Time allowed for unannouncing at shutdown. */
+const unannounceTimeoutMs = 1_500
 
 export interface SwarmOptions {
   readonly network: Bytes
-  /** Swarm key to keep; null: a fresh one now and whenever the join is renewed. */
+  /** A persistent swarm key, or null to generate one at start and on each `renew`. */
   readonly keyPair: KeyPair | null
   readonly freshPair: () => KeyPair
-  /** Address to bind; null: all. On a loopback address nothing leaves the machine. */
+  /** Address to bind, or null for all. With a loopback address no traffic leaves the machine. */
   readonly host: string | null
-  /** Fixed port; null: any. */
+  /** Port to bind, or null for any. */
   readonly port: number | null
   readonly peers: readonly StaticPeer[]
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   readonly rendezvous: boolean
 }
 
-/** A DHT that knows where the static peers are: a dial to one needs no other node. */
-class Dialler extends HyperDHT {
-  readonly #known = new Map<string, DhtAddress>()
+/** A DHT node that dials peers at known addresses directly. */
+class DirectDialDht extends HyperDHT {
+  readonly #addresses = new Map<string, DhtAddress>()
 
-  /** Remembers where a peer is; a host name is looked up, its address may have moved. */
+  /** Records a peer's address. Host names are resolved on every call, since they may change. */
   async learn({ key, host, port }: StaticPeer): Promise<void> {
     const isAddress = /^\d+\.\d+\.\d+\.\d+$/.test(host)
-    const found = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
-    this.#known.set(toHex(key), { host: found.host, port })
+    const resolved = isAddress ? { host } : await this.udx.lookup(host, { family: 4 })
+    this.#addresses.set(toHex(key), { host: resolved.host, port })
   }
 
   override connect(key: Uint8Array, options: ConnectOptions = {}): unknown {
-    const address = this.#known.get(toHex(key))
-    // A node that is asked for its own key answers itself: the handshake needs no relay.
+    const address = this.#addresses.get(toHex(key))
+    // Using the peer as its own relay makes it answer the handshake directly.
     return super.connect(key, address ? { ...options, relayAddresses: [address] } : options)
   }
 }
 
-/** A DHT node and the swarm upon it, under one key. */
-interface Stand {
+/** A DHT node and its swarm, for one key pair. */
+interface SwarmInstance {
   readonly keyPair: KeyPair
-  readonly dht: Dialler
+  readonly dht: DirectDialDht
   readonly swarm: Hyperswarm
   readonly topics: Topics
 }
 
-/** What a node needs of a swarm, its own or an app's. */
+/** The swarm operations that gossip needs, on either its own swarm or an app's. */
 export interface Door {
   /** The swarm key in use. */
   readonly key: Bytes
-  /** Both halves of it; null where they are an app's. */
+  /** Null if the key pair belongs to an app. */
   readonly pair: KeyPair | null
   open(onError: (error: unknown) => void): Promise<void>
   refresh(onError: (error: unknown) => void): void
-  /** Meets others under these topics from now on, in place of those before. */
-  meet(meetings: readonly Meeting[], onError: (error: unknown) => void): void
-  /** Neither dials nor listens until `resume`, and ends all connections. */
+  /** Replaces the set of joined topics. */
+  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void
+  /** Closes all connections and stops dialling and listening until `resume`. */
   suspend(): Promise<void>
   resume(): Promise<void>
-  /** Dials the static peers again, looking their names up anew. */
+  /** Resolves and dials the static peers again. */
   revisit(onError: (error: unknown) => void): void
   /**
-   * Joins anew, under a fresh key and port where neither is an address; true if so. `leaving` is
-   * called before the old one goes.
+   * Rejoins the network, with a new key and port unless either is fixed. Returns whether they
+   * changed. `onLeaving` is called before the old swarm is closed.
    */
-  renew(onError: (error: unknown) => void, leaving: () => void): Promise<boolean>
+  renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean>
   dial(key: Bytes): void
-  /** Dials a peer where it was last, without asking anybody for the way. */
+  /** Dials a peer at its last known address, without a DHT lookup. */
   visit(peer: StaticPeer): void
   forget(key: Bytes): void
   address(): string | null
   close(): Promise<void>
 }
 
-/** The door to the network: connections come in, static peers are dialled for ever. */
+/** The node's own hyperswarm. Accepts connections and keeps redialling static peers. */
 export class Swarm implements Door {
   readonly #clock: Clock
   readonly #options: SwarmOptions
   readonly #onConnection: (stream: Connection) => void
-  #stand: Stand
-  #meetings: readonly Meeting[]
+  #instance: SwarmInstance
+  #subscriptions: readonly Meeting[]
   #isClosed = false
   #renewal: Promise<boolean> | null = null
 
@@ -110,53 +111,53 @@ export class Swarm implements Door {
     this.#clock = clock
     this.#options = options
     this.#onConnection = onConnection
-    this.#meetings = [{ topic: topicOf(options.network), announces: true }]
-    this.#stand = this.#makeStand(options.keyPair ?? options.freshPair())
+    this.#subscriptions = [{ topic: topicOf(options.network), announces: true }]
+    this.#instance = this.#createInstance(options.keyPair ?? options.freshPair())
   }
 
   get key(): Bytes {
-    return this.#stand.keyPair.key
+    return this.#instance.keyPair.key
   }
 
   get pair(): KeyPair {
-    return this.#stand.keyPair
+    return this.#instance.keyPair
   }
 
   /** Binds and begins to listen and to dial; throws `CONFIG_INVALID` if the port is taken. */
   async open(onError: (error: unknown) => void): Promise<void> {
-    await this.#open(this.#stand, onError)
+    await this.#open(this.#instance, onError)
   }
 
   /** Looks the topic up again. */
   refresh(onError: (error: unknown) => void): void {
-    this.#stand.topics.refresh(onError)
+    this.#instance.topics.refresh(onError)
   }
 
-  meet(meetings: readonly Meeting[], onError: (error: unknown) => void): void {
-    this.#meetings = meetings
-    this.#join(this.#stand, onError)
+  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+    this.#subscriptions = subscriptions
+    this.#join(this.#instance, onError)
   }
 
   async suspend(): Promise<void> {
-    await this.#stand.swarm.suspend()
+    await this.#instance.swarm.suspend()
   }
 
   async resume(): Promise<void> {
-    await this.#stand.swarm.resume()
+    await this.#instance.swarm.resume()
   }
 
   revisit(onError: (error: unknown) => void): void {
-    for (const peer of this.#options.peers) this.#reach(this.#stand, peer, onError)
+    for (const peer of this.#options.peers) this.#dialStaticPeer(this.#instance, peer, onError)
   }
 
   /**
-   * Who surrounds a node does so by its key and by its place in the DHT, which is its address and
-   * port: both are changed where they are fresh per boot. A key that was kept, or a fixed port, is
-   * an address people wrote down: then the topic is joined anew, no more.
+   * An eclipse attack targets a node's key and its DHT position, which derives from address and
+   * port, so both are rotated. A persistent key or fixed port may be configured on other nodes; in
+   * that case the topics are only rejoined.
    */
-  async renew(onError: (error: unknown) => void, leaving: () => void): Promise<boolean> {
+  async renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
     if (this.#isClosed || this.#renewal !== null) return false
-    this.#renewal = this.#renew(onError, leaving)
+    this.#renewal = this.#renew(onError, onLeaving)
     try {
       return await this.#renewal
     } catch (error) {
@@ -167,45 +168,45 @@ export class Swarm implements Door {
     }
   }
 
-  async #renew(onError: (error: unknown) => void, leaving: () => void): Promise<boolean> {
+  async #renew(onError: (error: unknown) => void, onLeaving: () => void): Promise<boolean> {
     const { keyPair, port, freshPair } = this.#options
-    const old = this.#stand
+    const old = this.#instance
     if (keyPair !== null || port !== null) {
       await old.topics.leave()
       this.#join(old, onError)
       return false
     }
-    const fresh = this.#makeStand(freshPair())
+    const fresh = this.#createInstance(freshPair())
     await this.#open(fresh, onError)
     if (this.#isClosed) {
-      await this.#retire(fresh)
+      await this.#destroy(fresh)
       return false
     }
-    this.#stand = fresh
-    leaving()
-    await this.#retire(old)
+    this.#instance = fresh
+    onLeaving()
+    await this.#destroy(old)
     return true
   }
 
-  /** Dials a key that a peer named; it counts as explicit only until `forget`. */
+  /** Dials a key learned from a peer. It stays an explicit peer until `forget`. */
   dial(key: Bytes): void {
-    this.#stand.swarm.joinPeer(key)
+    this.#instance.swarm.joinPeer(key)
   }
 
   visit(peer: StaticPeer): void {
-    const { dht, swarm } = this.#stand
-    // What was kept is an address, not a name: there is nothing to look up and nothing to fail.
+    const { dht, swarm } = this.#instance
+    // Cached hosts are IP addresses, so there is no DNS lookup that could fail.
     const dial = (): void => void (this.#isClosed || swarm.destroyed || swarm.joinPeer(peer.key))
     dht.learn(peer).then(dial, noop)
   }
 
   forget(key: Bytes): void {
-    this.#stand.swarm.leavePeer(key)
+    this.#instance.swarm.leavePeer(key)
   }
 
-  /** Where others can dial us: the bound port and the best address known; null before `open`. */
+  /** The best known `HOST:PORT#KEY` for this node. Null before `open`. */
   address(): string | null {
-    const { dht, keyPair } = this.#stand
+    const { dht, keyPair } = this.#instance
     const local = dht.localAddress()
     if (local === null) return null
     const host = this.#options.host ?? dht.host ?? local.host
@@ -215,80 +216,80 @@ export class Swarm implements Door {
   async close(): Promise<void> {
     this.#isClosed = true
     await this.#renewal?.catch(noop)
-    await this.#retire(this.#stand)
+    await this.#destroy(this.#instance)
   }
 
-  #makeStand(keyPair: KeyPair): Stand {
+  #createInstance(keyPair: KeyPair): SwarmInstance {
     const { host, port, bootstrap, rendezvous } = this.#options
-    const dht = new Dialler({
+    const dht = new DirectDialDht({
       ...(bootstrap === 'public' ? {} : { bootstrap: bootstrap === 'none' ? [] : bootstrap }),
       ...(host === null ? {} : { host }),
       ...(port === null ? {} : { port, anyPort: false }),
       ...(rendezvous ? { ephemeral: false } : {}),
-      // Own address space: no NAT to find out about.
+      // Directly reachable, so skip NAT detection.
       ...(rendezvous || isLoopback(host) ? { firewalled: false } : {})
     })
     const swarm = new Hyperswarm({
       dht,
       keyPair: { publicKey: keyPair.key, secretKey: keyPair.secret },
       maxPeers,
-      maxClientConnections: lookedUpMax,
+      maxClientConnections: maxLookupConnections,
       backoffs
     })
     swarm.on('connection', this.#onConnection)
     return { keyPair, dht, swarm, topics: new Topics(swarm) }
   }
 
-  async #open(stand: Stand, onError: (error: unknown) => void): Promise<void> {
+  async #open(instance: SwarmInstance, onError: (error: unknown) => void): Promise<void> {
     try {
-      await stand.dht.bind()
+      await instance.dht.bind()
     } catch (cause) {
       const { host, port } = this.#options
       throw new OtaError('CONFIG_INVALID', `cannot listen on ${host ?? '*'}:${port ?? 0} (UDP)`, {
-        hint: 'another program may use this port; give another one',
+        hint: 'another program may be using this port; choose a different one',
         cause
       })
     }
-    // Announcing asks the DHT and may take long; who knows our address can come in meanwhile.
-    stand.swarm.listen().catch(onError)
-    for (const peer of this.#options.peers) this.#reach(stand, peer, onError)
-    this.#join(stand, onError)
+    // Not awaited: announcing can be slow, and direct connections already work.
+    instance.swarm.listen().catch(onError)
+    for (const peer of this.#options.peers) this.#dialStaticPeer(instance, peer, onError)
+    this.#join(instance, onError)
   }
 
-  #join({ topics }: Stand, onError: (error: unknown) => void): void {
+  #join({ topics }: SwarmInstance, onError: (error: unknown) => void): void {
     const { bootstrap, rendezvous } = this.#options
     if (this.#isClosed || (bootstrap === 'none' && !rendezvous)) return
-    topics.meet(this.#meetings, onError)
+    topics.meet(this.#subscriptions, onError)
   }
 
-  /** Static peers are dialled for ever, those with a name once the name is known. */
-  #reach(stand: Stand, peer: StaticPeer, onError: (error: unknown) => void): void {
-    const isOver = (): boolean => this.#isClosed || stand.swarm.destroyed
-    if (isOver()) return
-    stand.dht.learn(peer).then(
+  /** Adds a static peer, retrying until its host name resolves. */
+  #dialStaticPeer(instance: SwarmInstance, peer: StaticPeer, onError: (error: unknown) => void): void {
+    const isClosed = (): boolean => this.#isClosed || instance.swarm.destroyed
+    if (isClosed()) return
+    instance.dht.learn(peer).then(
       () => {
-        if (!isOver()) stand.swarm.joinPeer(peer.key)
+        if (!isClosed()) instance.swarm.joinPeer(peer.key)
       },
       (error: unknown) => {
         onError(error)
-        this.#clock.after(lookupEveryMs, () => this.#reach(stand, peer, onError))
+        this.#clock.after(dnsRetryMs, () => this.#dialStaticPeer(instance, peer, onError))
       }
     )
   }
 
-  async #retire({ swarm }: Stand): Promise<void> {
-    const gentle = swarm.destroy().then(
+  async #destroy({ swarm }: SwarmInstance): Promise<void> {
+    const graceful = swarm.destroy().then(
       () => true,
       () => false
     )
     const timer = { cancel: noop }
-    const late = new Promise<false>((resolve) => {
-      timer.cancel = this.#clock.after(goodbyeMs, () => resolve(false))
+    const timeout = new Promise<false>((resolve) => {
+      timer.cancel = this.#clock.after(unannounceTimeoutMs, () => resolve(false))
     })
-    // Unannouncing waits for nodes that may be gone; the sockets must not.
-    const isGone = await Promise.race([gentle, late])
+    // Unannouncing can hang on dead DHT nodes and must not keep the sockets open.
+    const isDestroyed = await Promise.race([graceful, timeout])
     timer.cancel()
-    if (!isGone) await swarm.destroy({ force: true })
+    if (!isDestroyed) await swarm.destroy({ force: true })
   }
 }
 

@@ -5,107 +5,107 @@ import type { Hub } from '../ports.ts'
 import { meetingsFor, shardBitsFor } from './shards.ts'
 import type { Door } from './swarm.ts'
 
-/** How often the size of the fleet is asked for, and another shard visited. */
-const moveEveryMs = HOUR
-/** The first census of a node that starts is here by then. */
-const firstMoveMs = 2 * MINUTE
-const lookEveryMs = MINUTE / 2
-/** How often our choice of peers is looked over, and how many such looks are an hour. */
-const turnEveryMs = 5 * MINUTE
-const turnsPerHour = HOUR / turnEveryMs
-/** A clock that is that much further than its timers: the machine slept. */
-const sleptMs = 2 * MINUTE
+/** Interval for rereading the fleet size and rotating to another shard. */
+const reshardIntervalMs = HOUR
+/** Long enough for the first census to arrive after startup. */
+const firstReshardMs = 2 * MINUTE
+const sleepCheckIntervalMs = MINUTE / 2
+/** Interval for considering whether to replace an outbound peer. */
+const rotationIntervalMs = 5 * MINUTE
+const rotationsPerHour = HOUR / rotationIntervalMs
+/** If wall time gains this much on monotonic time, the machine was suspended. */
+const sleepThresholdMs = 2 * MINUTE
 
 export interface TendingOptions {
   readonly network: Bytes
-  /** Nodes of the fleet by its census; 0: not known. */
+  /** Fleet size from the census, or 0 if unknown. */
   readonly fleetSize: () => number
   readonly report: (error: unknown) => void
-  /** One peer of our choice may go for another; `isDue` once an hour. */
+  /** May replace one outbound peer. `isDue` is true once an hour. */
   readonly turnOver: (isDue: boolean) => void
 }
 
 /**
- * Keeps a node where others are: in a shard once the fleet is large, among changing peers, and back
- * on its feet after a sleep, in which all connections died and nobody was told.
+ * Periodic swarm upkeep: adjusts sharding to the fleet size, rotates peers, and reconnects after a
+ * system suspend, which kills connections silently.
  */
 export class Tending {
-  readonly #hub: Pick<Hub, 'clock' | 'dice' | 'log'>
-  readonly #door: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>
+  readonly #context: Pick<Hub, 'clock' | 'dice' | 'log'>
+  readonly #swarm: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>
   readonly #options: TendingOptions
-  readonly #later: Later
+  readonly #timers: Later
   #bits = 0
   #turn: number
-  #seen: { readonly wallMs: number; readonly steadyMs: number }
+  #lastCheck: { readonly wallMs: number; readonly steadyMs: number }
 
   constructor(
-    hub: Pick<Hub, 'clock' | 'dice' | 'log'>,
-    door: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>,
+    context: Pick<Hub, 'clock' | 'dice' | 'log'>,
+    swarm: Pick<Door, 'key' | 'meet' | 'refresh' | 'revisit'>,
     options: TendingOptions
   ) {
-    this.#hub = hub
-    this.#door = door
+    this.#context = context
+    this.#swarm = swarm
     this.#options = options
-    this.#later = new Later(hub.clock)
-    this.#turn = Math.floor(hub.dice.next() * 65_536)
-    this.#seen = this.#now()
+    this.#timers = new Later(context.clock)
+    this.#turn = Math.floor(context.dice.next() * 65_536)
+    this.#lastCheck = this.#now()
   }
 
-  /** The fleet meets in 2 to this power shards, as this node counts it. */
+  /** Log2 of the shard count, by this node's estimate. */
   get shardBits(): number {
     return this.#bits
   }
 
   start(): void {
-    this.#later.once('move', firstMoveMs, () => this.#move())
-    this.#later.once('look', lookEveryMs, () => this.#look())
-    this.#turnLater(1)
+    this.#timers.once('move', firstReshardMs, () => this.#reshard())
+    this.#timers.once('look', sleepCheckIntervalMs, () => this.#checkForSleep())
+    this.#scheduleRotation(1)
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
   }
 
-  /** Dials and looks up anew, at once. */
+  /** Redials static peers and repeats the topic lookups now. */
   wake(): void {
-    this.#door.revisit(this.#options.report)
-    this.#door.refresh(this.#options.report)
+    this.#swarm.revisit(this.#options.report)
+    this.#swarm.refresh(this.#options.report)
   }
 
-  #turnLater(count: number): void {
-    this.#later.once('turn', turnEveryMs, () => {
-      this.#options.turnOver(count % turnsPerHour === 0)
-      this.#turnLater(count + 1)
+  #scheduleRotation(count: number): void {
+    this.#timers.once('turn', rotationIntervalMs, () => {
+      this.#options.turnOver(count % rotationsPerHour === 0)
+      this.#scheduleRotation(count + 1)
     })
   }
 
-  #move(): void {
+  #reshard(): void {
     const nodes = this.#options.fleetSize()
-    const before = this.#bits
-    // Nobody was counted: after an outage of all, a million would else meet in one topic.
-    if (nodes > 0) this.#bits = shardBitsFor(nodes, before)
+    const previousBits = this.#bits
+    // Ignore an empty census, or after an outage the whole fleet would join a single topic.
+    if (nodes > 0) this.#bits = shardBitsFor(nodes, previousBits)
     this.#turn += 1
-    if (this.#bits !== before) this.#hub.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
-    if (this.#bits > 0 || before > 0) {
-      const at = { bits: this.#bits, turn: this.#turn }
-      this.#door.meet(meetingsFor(this.#options.network, this.#door.key, at), this.#options.report)
+    if (this.#bits !== previousBits) this.#context.log('gossip-shards', { nodes, shards: 2 ** this.#bits })
+    if (this.#bits > 0 || previousBits > 0) {
+      const sharding = { bits: this.#bits, turn: this.#turn }
+      this.#swarm.meet(meetingsFor(this.#options.network, this.#swarm.key, sharding), this.#options.report)
     }
-    this.#later.once('move', moveEveryMs, () => this.#move())
+    this.#timers.once('move', reshardIntervalMs, () => this.#reshard())
   }
 
-  #look(): void {
+  #checkForSleep(): void {
     const now = this.#now()
-    const gapMs = now.wallMs - this.#seen.wallMs - (now.steadyMs - this.#seen.steadyMs)
-    this.#seen = now
-    if (gapMs > sleptMs) {
-      this.#hub.log('gossip-awake', { sleptMs: gapMs })
+    const gapMs = now.wallMs - this.#lastCheck.wallMs - (now.steadyMs - this.#lastCheck.steadyMs)
+    this.#lastCheck = now
+    if (gapMs > sleepThresholdMs) {
+      this.#context.log('gossip-awake', { sleptMs: gapMs })
       this.wake()
     }
-    this.#later.once('look', lookEveryMs, () => this.#look())
+    this.#timers.once('look', sleepCheckIntervalMs, () => this.#checkForSleep())
   }
 
   #now(): { readonly wallMs: number; readonly steadyMs: number } {
-    const { clock } = this.#hub
+    const { clock } = this.#context
     return { wallMs: clock.wallMs(), steadyMs: clock.steadyMs() }
   }
 }

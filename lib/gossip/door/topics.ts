@@ -3,7 +3,7 @@ import type { Discovery } from 'hyperswarm'
 import { toHex } from '../../base/bytes.ts'
 import type { Meeting } from './shards.ts'
 
-/** The topics that a swarm is joined to, changed as a whole; connections outlast them. */
+/** Tracks the topics that a swarm has joined. Leaving a topic does not close connections. */
 export class Topics {
   readonly #swarm: Pick<Hyperswarm, 'join'>
   readonly #joined = new Map<
@@ -15,9 +15,9 @@ export class Topics {
     this.#swarm = swarm
   }
 
-  /** Joins what is new, and leaves what is not among these. */
-  meet(meetings: readonly Meeting[], onError: (error: unknown) => void): void {
-    const wanted = new Map(meetings.map((meeting) => [toHex(meeting.topic), meeting]))
+  /** Joins the given topics and leaves all others. */
+  meet(subscriptions: readonly Meeting[], onError: (error: unknown) => void): void {
+    const wanted = new Map(subscriptions.map((entry) => [toHex(entry.topic), entry]))
     for (const [name, { discovery, announces }] of this.#joined) {
       if (wanted.get(name)?.announces === announces) continue
       this.#joined.delete(name)
@@ -30,7 +30,7 @@ export class Topics {
     }
   }
 
-  /** Looks all of them up again. */
+  /** Repeats the lookup of every topic. */
   refresh(onError: (error: unknown) => void): void {
     for (const { discovery } of this.#joined.values()) discovery.refresh().catch(onError)
   }

@@ -22,70 +22,70 @@ import type { Hub } from '../ports.ts'
 import { pageOf } from './page.ts'
 import { Questions } from './questions.ts'
 
-/** Statements that come together are told of together. */
+/** Batches the announcements of statements that arrive together. */
 const headsDelayMs = 20
-/** Who takes in one statement after the other does not tell of each. */
+/** Longer batching delay while more statements are expected. */
 const catchUpDelayMs = 500
-/** Peers told of a change at once; most of the others hear of it from these. */
-const toldFirst = 8
-/** Then whoever has not said meanwhile that it knows is told too, and the rest where we stand. */
-const toldLaterMs = SECOND
-/** A list follows right behind the HEADS that tell of a change; ours waits for it. */
-const listBehindMs = 150
-/** Who runs an old release is served when the others have been, and at the latest after this. */
-const servedLastMs = 5 * SECOND
-const againMs = 250
-/** The same two digests are not talked over again before. */
+/** Peers notified of a change immediately. Most others learn of it through them. */
+const initialFanout = 8
+/** Delay before the remaining peers are notified. */
+const notifyRestDelayMs = SECOND
+/** A peer's id list follows its HEADS, so wait for it before sending ours. */
+const compareDelayMs = 150
+/** Longest time that a peer on an old release waits for others to be served. */
+const maxLowPriorityWaitMs = 5 * SECOND
+const retryMs = 250
+/** Minimum interval between reconciliations of the same pair of digests. */
 const samePairMs = MINUTE
 
 interface State {
   readonly serve: Bytes[]
-  /** When the oldest of these was asked for. */
+  /** When the oldest queued id was requested. */
   serveSinceMs: number
   readonly idsOut: Bucket
   readonly idsIn: Bucket
   readonly authOut: Bucket
   readonly headsOut: Bucket
-  /** The digest it was told of last, in hex. */
+  /** The last digest sent to the peer, in hex. */
   told: string
   lastPair: string
   lastPairMs: number
-  /** How many lists it was sent that were too long for one frame. */
+  /** Page counter for id lists that exceed one frame. */
   turn: number
-  /** Its list will be asked for as soon as the rate allows. */
+  /** A request for the peer's id list is waiting on the rate limit. */
   isAsking: boolean
   cancel: (() => void) | null
   cancelServe: (() => void) | null
 }
 
 /**
- * Authority by id: digests are compared, ids exchanged, missing statements asked for, newest trust
- * first. Nothing is pushed, and what comes unasked is a reject.
+ * Synchronises authority statements. Peers compare digests, exchange ids and request the missing
+ * statements, newest trust first. Nothing is pushed, and unsolicited statements are rejected.
  */
 export class Pull {
-  readonly #hub: Hub
-  readonly #fault: (peer: Peer, why: string) => void
+  readonly #context: Hub
+  readonly #penalize: (peer: Peer, reason: string) => void
   readonly #states = new Map<Peer, State>()
-  readonly #questions: Questions
-  readonly #stop: () => void
-  readonly #later: Later
-  /** Our own list as it goes out, by the trust of who gets it, until our belief changes. */
-  readonly #lists = new Map<number, Bytes>()
-  #last: Heads
+  readonly #requests: Questions
+  readonly #unsubscribe: () => void
+  readonly #timers: Later
+  /** Encoded id lists by the peer's trust version. Cleared when the trust state changes. */
+  readonly #listCache = new Map<number, Bytes>()
+  #heads: Heads
 
-  constructor(hub: Hub, fault: (peer: Peer, why: string) => void) {
-    this.#hub = hub
-    this.#fault = fault
-    this.#last = hub.authority.heads()
-    this.#later = new Later(hub.clock)
-    this.#questions = new Questions(hub)
-    this.#stop = hub.authority.onChange(() => this.#changed())
+  constructor(context: Hub, penalize: (peer: Peer, reason: string) => void) {
+    this.#context = context
+    this.#penalize = penalize
+    this.#heads = context.authority.heads()
+    this.#timers = new Later(context.clock)
+    this.#requests = new Questions(context)
+    this.#unsubscribe = context.authority.onChange(() => this.#onAuthorityChange())
   }
 
   close(): void {
-    this.#stop()
-    this.#later.close()
-    this.#questions.close()
+    this.#unsubscribe()
+    this.#timers.close()
+    this.#requests.close()
     for (const { cancel, cancelServe } of this.#states.values()) {
       cancel?.()
       cancelServe?.()
@@ -94,10 +94,10 @@ export class Pull {
   }
 
   joined(peer: Peer): void {
-    const { clock } = this.#hub
+    const { clock } = this.#context
     const rate = (burst: number, perSecond: number): Bucket =>
       new Bucket(clock, { burst, perSecond: () => perSecond })
-    this.#questions.joined(peer)
+    this.#requests.joined(peer)
     this.#states.set(peer, {
       serve: [],
       serveSinceMs: 0,
@@ -105,7 +105,7 @@ export class Pull {
       idsIn: rate(5, 0.25),
       authOut: rate(16, 0.4),
       headsOut: rate(3, 1),
-      told: toHex(this.#last.digest),
+      told: toHex(this.#heads.digest),
       lastPair: '',
       lastPairMs: 0,
       turn: 0,
@@ -113,17 +113,17 @@ export class Pull {
       cancel: null,
       cancelServe: null
     })
-    if (this.#hub.catchingUp()) this.#sendIds(peer)
+    if (this.#context.catchingUp()) this.#sendIds(peer)
     else this.#compare(peer)
-    if (this.#hub.searching()) this.#askFor(peer)
+    if (this.#context.searching()) this.#requestIds(peer)
   }
 
   /**
-   * Asks every peer what it keeps, equal digests or not: something is known to exist that no digest
-   * of theirs has shown (S39, S40, S44).
+   * Requests every peer's id list even if the digests match. Used when a statement is known to
+   * exist that no peer's digest reflects (S39, S40, S44).
    */
   askAll(): void {
-    for (const peer of this.#states.keys()) this.#askFor(peer)
+    for (const peer of this.#states.keys()) this.#requestIds(peer)
   }
 
   left(peer: Peer): void {
@@ -131,45 +131,44 @@ export class Pull {
     state?.cancel?.()
     state?.cancelServe?.()
     this.#states.delete(peer)
-    this.#questions.left(peer)
+    this.#requests.left(peer)
   }
 
-  /** HEADS of a peer. */
   heads(peer: Peer, heads: Heads): void {
     peer.heads = heads
     if (this.agrees(peer)) return
-    this.#later.once(`compare ${peer.label}`, listBehindMs, () => this.#compare(peer))
+    this.#timers.once(`compare ${peer.label}`, compareDelayMs, () => this.#compare(peer))
   }
 
-  /** Whether a peer believes what we believe. */
+  /** Whether the peer's authority digest equals ours. */
   agrees(peer: Peer): boolean {
-    return peer.heads !== null && equal(peer.heads.digest, this.#last.digest)
+    return peer.heads !== null && equal(peer.heads.digest, this.#heads.digest)
   }
 
-  /** AUTH_IDS of a peer; none asks for ours. */
+  /** Handles AUTH_IDS. An empty list is a request for ours. */
   ids(peer: Peer, ids: readonly AuthId[]): void {
     const state = this.#states.get(peer)
     if (state === undefined || !state.idsIn.take()) return
-    this.#later.cancel(`compare ${peer.label}`)
-    this.#questions.offered(peer, ids)
-    const own = this.#hub.authority.list(0)
+    this.#timers.cancel(`compare ${peer.label}`)
+    this.#requests.offered(peer, ids)
+    const own = this.#context.authority.list(0)
     if (ids.length > 0) {
       if (hasMore(own, ids)) this.#compare(peer)
     }
-    // Two that have nothing would ask each other without end.
+    // Never reply with an empty list: two empty nodes would loop forever.
     else if (own.length > 0) this.#sendIds(peer)
   }
 
-  /** AUTH_WANT of a peer: given in order, at the rate of one connection. */
+  /** Handles AUTH_WANT. Statements are served in order, rate-limited per connection. */
   wanted(peer: Peer, ids: readonly Bytes[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    if (state.serve.length === 0) state.serveSinceMs = this.#hub.clock.steadyMs()
+    if (state.serve.length === 0) state.serveSinceMs = this.#context.clock.steadyMs()
     state.serve.push(...ids.slice(0, 2 * authWantMax - state.serve.length))
     this.#serve(peer, state)
   }
 
-  /** AUTH of a peer. */
+  /** Handles AUTH. */
   auth(peer: Peer, bytes: Bytes): void {
     if (!this.#states.has(peer)) return
     let id: Bytes
@@ -177,71 +176,72 @@ export class Pull {
       id = statementId(decodeStatement(bytes).canonical)
     } catch (error) {
       if (!isOtaError(error)) throw error
-      return this.#fault(peer, `auth: ${error.message}`)
+      return this.#penalize(peer, `auth: ${error.message}`)
     }
-    if (!this.#questions.answered(peer, id)) return this.#fault(peer, 'auth: nobody asked for it')
-    this.#takeIn(peer, bytes).catch((error: unknown) => {
-      // A disk that fails is no fault of the peer's, and must not be silent either.
+    if (!this.#requests.answered(peer, id)) return this.#penalize(peer, 'auth: unsolicited statement')
+    this.#ingest(peer, bytes).catch((error: unknown) => {
+      // Log local failures, such as disk errors, without penalising the peer.
       if (isOtaError(error))
-        this.#hub.log('gossip-intake', { code: error.code, why: error.message })
+        this.#context.log('gossip-intake', { code: error.code, why: error.message })
       else inBackground(error)
     })
   }
 
-  /** Tells one peer where we stand; the answer to a SUM ends with it. */
+  /** Sends HEADS, which also marks the end of a reply to SUM. */
   tell(peer: Peer): void {
     const state = this.#states.get(peer)
-    if (state !== undefined) state.told = toHex(this.#last.digest)
-    peer.send(FRAME.heads, encodeHeads(this.#last))
+    if (state !== undefined) state.told = toHex(this.#heads.digest)
+    peer.send(FRAME.heads, encodeHeads(this.#heads))
   }
 
-  async #takeIn(peer: Peer, bytes: Bytes): Promise<void> {
-    const verdict = await this.#hub.authority.intake(bytes, `peer ${peer.label}`)
+  async #ingest(peer: Peer, bytes: Bytes): Promise<void> {
+    const verdict = await this.#context.authority.intake(bytes, `peer ${peer.label}`)
     if (verdict.tag === 'refused') {
-      this.#hub.log('gossip-refused', { peer: peer.label, code: verdict.code })
+      this.#context.log('gossip-refused', { peer: peer.label, code: verdict.code })
     }
-    // Only what stands with a peer is offered by it: such a refusal is its own fault.
-    if (isPeerFault(verdict)) this.#fault(peer, `auth: ${verdict.tag}`)
-    this.#questions.ask()
+    // Honest peers offer only statements they have validated.
+    if (isPeerFault(verdict)) this.#penalize(peer, `auth: ${verdict.tag}`)
+    this.#requests.ask()
   }
 
-  #changed(): void {
-    const heads = this.#hub.authority.heads()
-    this.#lists.clear()
-    this.#questions.changed()
-    if (equal(heads.digest, this.#last.digest)) return
-    this.#last = heads
-    const delayMs = this.#questions.isAsking ? catchUpDelayMs : headsDelayMs
-    this.#later.once('heads', delayMs, () => {
-      this.#spread(toldFirst)
-      this.#later.once('rest', toldLaterMs, () => this.#spread(Infinity))
+  #onAuthorityChange(): void {
+    const heads = this.#context.authority.heads()
+    this.#listCache.clear()
+    this.#requests.changed()
+    if (equal(heads.digest, this.#heads.digest)) return
+    this.#heads = heads
+    const delayMs = this.#requests.isAsking ? catchUpDelayMs : headsDelayMs
+    this.#timers.once('heads', delayMs, () => {
+      this.#announce(initialFanout)
+      this.#timers.once('rest', notifyRestDelayMs, () => this.#announce(Infinity))
     })
   }
 
   /**
-   * Tells `count` peers of the change, with our list behind it; who knows already comes last. Told
-   * at once, a fleet of full tables would answer each other instead of taking the statement in.
+   * Sends HEADS and our id list to `count` peers; those already up to date are told last. Notifying
+   * all at once would keep a well-connected fleet busy with replies instead of fetching the
+   * statement.
    */
-  #spread(count: number): void {
-    const digest = toHex(this.#last.digest)
-    const untold = [...this.#states].filter(([, { told }]) => told !== digest)
-    const news = untold.filter(([peer]) => !this.agrees(peer))
-    const first = pick(this.#hub.dice, news, count)
+  #announce(count: number): void {
+    const digest = toHex(this.#heads.digest)
+    const unnotified = [...this.#states].filter(([, { told: sentDigest }]) => sentDigest !== digest)
+    const outOfSync = unnotified.filter(([peer]) => !this.agrees(peer))
+    const first = pick(this.#context.dice, outOfSync, count)
     let waitMs = 0
-    for (const [peer, state] of count === Infinity ? untold : first) {
+    for (const [peer, state] of count === Infinity ? unnotified : first) {
       if (state.headsOut.take()) this.tell(peer)
       else waitMs = Math.max(waitMs, state.headsOut.waitMs())
       this.#compare(peer)
     }
-    if (waitMs > 0) this.#later.once('rest', waitMs, () => this.#spread(Infinity))
+    if (waitMs > 0) this.#timers.once('rest', waitMs, () => this.#announce(Infinity))
   }
 
   #compare(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || peer.heads === null || this.agrees(peer)) return
-    const pair = toHex(this.#last.digest) + toHex(peer.heads.digest)
-    const nowMs = this.#hub.clock.steadyMs()
-    if (pair === state.lastPair && nowMs < state.lastPairMs + this.#hub.scaled(samePairMs)) return
+    const pair = toHex(this.#heads.digest) + toHex(peer.heads.digest)
+    const nowMs = this.#context.clock.steadyMs()
+    if (pair === state.lastPair && nowMs < state.lastPairMs + this.#context.scaled(samePairMs)) return
     this.#sendIds(peer)
   }
 
@@ -250,73 +250,72 @@ export class Pull {
     if (state === undefined || state.cancel !== null) return
     if (!state.idsOut.take()) {
       const waitMs = state.idsOut.waitMs()
-      state.cancel = this.#hub.clock.after(waitMs, () => {
+      state.cancel = this.#context.clock.after(waitMs, () => {
         state.cancel = null
         this.#compare(peer)
       })
       return
     }
-    state.lastPair = toHex(this.#last.digest) + toHex(peer.heads?.digest ?? this.#last.digest)
-    state.lastPairMs = this.#hub.clock.steadyMs()
+    state.lastPair = toHex(this.#heads.digest) + toHex(peer.heads?.digest ?? this.#heads.digest)
+    state.lastPairMs = this.#context.clock.steadyMs()
     peer.send(FRAME.authIds, this.#listFor(state, peer.heads?.trustVersion ?? 0))
   }
 
   #listFor(state: State, peerTrust: number): Bytes {
-    const made = this.#lists.get(peerTrust)
-    if (made !== undefined) return made
-    const all = this.#hub.authority.list(peerTrust)
+    const cached = this.#listCache.get(peerTrust)
+    if (cached !== undefined) return cached
+    const all = this.#context.authority.list(peerTrust)
     if (all.length > authIdsMax) return encodeAuthIds(pageOf(all, state.turn++))
     const list = encodeAuthIds(all)
-    // A peer may claim any version: what is kept for them stays small.
-    if (this.#lists.size >= listsMax) this.#lists.clear()
-    this.#lists.set(peerTrust, list)
+    // Peers can claim any version, so bound the cache.
+    if (this.#listCache.size >= maxCachedLists) this.#listCache.clear()
+    this.#listCache.set(peerTrust, list)
     return list
   }
 
-  /** An empty list asks for the other's; at the rate of lists, so that peers answer. */
-  #askFor(peer: Peer): void {
+  /** Requests the peer's list by sending an empty one, within the rate that peers accept. */
+  #requestIds(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.isAsking) return
     if (state.idsOut.take()) return peer.send(FRAME.authIds, encodeAuthIds([]))
     state.isAsking = true
-    this.#later.after(state.idsOut.waitMs(), () => {
+    this.#timers.after(state.idsOut.waitMs(), () => {
       state.isAsking = false
-      this.#askFor(peer)
+      this.#requestIds(peer)
     })
   }
 
-  /** Never cut off: it comes last, and it comes. */
-  #othersWait({ serveSinceMs }: State): boolean {
-    if (this.#hub.clock.steadyMs() >= serveSinceMs + servedLastMs) return false
-    return [...this.#states].some(([peer, { serve }]) => {
-      return serve.length > 0 && !peer.isBehind
+  /** Whether a low-priority peer should still yield to others. The wait is bounded. */
+  #shouldYield({ serveSinceMs }: State): boolean {
+    if (this.#context.clock.steadyMs() >= serveSinceMs + maxLowPriorityWaitMs) return false
+    return [...this.#states].some(([peer, { serve: serveQueue }]) => {
+      return serveQueue.length > 0 && !peer.isBehind
     })
   }
 
   #serve(peer: Peer, state: State): void {
     if (state.cancelServe !== null) return
     while (state.serve.length > 0) {
-      const isLast = peer.isBehind && this.#othersWait(state)
-      if (isLast || !state.authOut.take()) {
-        const waitMs = isLast ? againMs : state.authOut.waitMs()
-        state.cancelServe = this.#hub.clock.after(waitMs, () => {
+      const mustYield = peer.isBehind && this.#shouldYield(state)
+      if (mustYield || !state.authOut.take()) {
+        const waitMs = mustYield ? retryMs : state.authOut.waitMs()
+        state.cancelServe = this.#context.clock.after(waitMs, () => {
           state.cancelServe = null
           this.#serve(peer, state)
         })
         return
       }
       const id = state.serve.shift()
-      const bytes = id === undefined ? null : this.#hub.authority.read(id)
+      const bytes = id === undefined ? null : this.#context.authority.read(id)
       if (bytes !== null) peer.send(FRAME.auth, bytes)
     }
   }
 }
 
-/** Lists made and kept, one per trust version that peers stand on. */
-const listsMax = 16
+const maxCachedLists = 16
 
 /** Whether we hold a statement, or signatures on one, that `theirs` does not list. */
 function hasMore(own: readonly AuthId[], theirs: readonly AuthId[]): boolean {
-  const sigsOf = new Map(theirs.map(({ id, sigs }) => [toHex(id), sigs]))
-  return own.some(({ id, sigs }) => sigs > (sigsOf.get(toHex(id)) ?? 0))
+  const sigsById = new Map(theirs.map(({ id, sigs }) => [toHex(id), sigs]))
+  return own.some(({ id, sigs }) => sigs > (sigsById.get(toHex(id)) ?? 0))
 }

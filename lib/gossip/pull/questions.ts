@@ -12,12 +12,12 @@ import type { Peer } from '../peer.ts'
 import { shed } from '../pick.ts'
 import type { Hub } from '../ports.ts'
 
-/** Who has not answered by then is not waited for alone; the wait doubles with each one asked. */
-const hurriedMs = 2 * SECOND
-/** An id that was asked for and not given: the longest wait before the next peer is asked. */
-const unansweredMs = 10 * SECOND
-/** An answer later than that is still no unasked one. */
-const lateMs = 2 * MINUTE
+/** Delay before also asking another peer. Doubles with each peer asked. */
+const initialRetryMs = 2 * SECOND
+/** Upper bound for that delay. */
+const maxRetryMs = 10 * SECOND
+/** Requests are remembered this long, so that a late reply does not count as unsolicited. */
+const requestTtlMs = 2 * MINUTE
 
 interface Offered extends AuthId {
   readonly name: string
@@ -25,27 +25,27 @@ interface Offered extends AuthId {
 
 interface State {
   offers: readonly Offered[]
-  /** Asked of this peer, by hex id: when. */
+  /** Time of each pending request, by hex id. */
   readonly asked: Map<string, number>
-  /** Answered by this peer since our own set last changed: with how many signatures. */
+  /** Signature count of each statement received from this peer since our set last changed. */
   readonly answered: Map<string, number>
-  /** How often it listed something and did not give it. */
+  /** Number of statements the peer offered but did not deliver. */
   unkept: number
 }
 
-/** Which statements are asked of whom: each of one peer, and of further ones when it is slow. */
+/** Requests each missing statement from one peer, and from further peers if that one is slow. */
 export class Questions {
-  readonly #hub: Hub
+  readonly #context: Hub
   readonly #states = new Map<Peer, State>()
-  readonly #later: Later
+  readonly #timers: Later
 
-  constructor(hub: Hub) {
-    this.#hub = hub
-    this.#later = new Later(hub.clock)
+  constructor(context: Hub) {
+    this.#context = context
+    this.#timers = new Later(context.clock)
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.#states.clear()
   }
 
@@ -59,16 +59,16 @@ export class Questions {
     if (state !== undefined && state.asked.size > 0) this.ask()
   }
 
-  /** What a peer lists; what of it is missing here is asked for. */
+  /** Records a peer's id list and requests the missing statements. */
   offered(peer: Peer, ids: readonly AuthId[]): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    state.offers = ids.map((one) => ({ ...one, name: toHex(one.id) }))
-    if (state.unkept === 0) this.#askOf([[peer, state]])
+    state.offers = ids.map((offer) => ({ ...offer, name: toHex(offer.id) }))
+    if (state.unkept === 0) this.#requestFrom([[peer, state]])
     else this.ask()
   }
 
-  /** A peer gave a statement; false if nobody had asked it for that one. */
+  /** Records a reply. Returns false if the statement was not requested from this peer. */
   answered(peer: Peer, id: Bytes): boolean {
     const state = this.#states.get(peer)
     const name = toHex(id)
@@ -79,57 +79,57 @@ export class Questions {
     return true
   }
 
-  /** Our own set changed: what was of no use may be now. */
+  /** Call when the local set changes: previously unusable statements may now be valid. */
   changed(): void {
     for (const { answered } of this.#states.values()) answered.clear()
     this.ask()
   }
 
-  /** Whether something is under way that would change our belief once more. */
+  /** Whether a recent request for a statement that is still needed is pending. */
   get isAsking(): boolean {
-    const nowMs = this.#hub.clock.steadyMs()
+    const nowMs = this.#context.clock.steadyMs()
     return [...this.#states.values()].some(({ offers, asked }) => {
-      const open = offers.filter(({ name }) => nowMs < (asked.get(name) ?? -lateMs) + hurriedMs)
-      return open.length > 0 && this.#hub.authority.wants(open).length > 0
+      const pending = offers.filter(({ name }) => nowMs < (asked.get(name) ?? -requestTtlMs) + initialRetryMs)
+      return pending.length > 0 && this.#context.authority.wants(pending).length > 0
     })
   }
 
   /**
-   * Asks every peer for what it listed and nobody has given; who keeps its word comes first, or one
-   * that lists what it never gives would be asked again and again, and each time waited for (S44).
+   * Requests outstanding offers, from the most reliable peers first. Otherwise a peer that offers
+   * statements but never delivers could cause repeated delays (S44).
    */
   ask(): void {
-    this.#askOf([...this.#states].toSorted(([, a], [, b]) => a.unkept - b.unkept))
+    this.#requestFrom([...this.#states].toSorted(([, a], [, b]) => a.unkept - b.unkept))
   }
 
-  #askOf(whom: readonly (readonly [Peer, State])[]): void {
-    const nowMs = this.#hub.clock.steadyMs()
-    const waits = this.#waits(nowMs)
-    for (const [peer, state] of whom) {
+  #requestFrom(peers: readonly (readonly [Peer, State])[]): void {
+    const nowMs = this.#context.clock.steadyMs()
+    const retryTimes = this.#retryTimes(nowMs)
+    for (const [peer, state] of peers) {
       const offers = state.offers.filter(({ name, sigs }) => {
-        if (nowMs < (waits.get(name) ?? 0) || state.asked.has(name)) return false
+        if (nowMs < (retryTimes.get(name) ?? 0) || state.asked.has(name)) return false
         const answered = state.answered.get(name)
         return answered === undefined || answered < sigs
       })
       if (offers.length === 0) continue
-      const open = [...state.asked.values()].filter((atMs) => nowMs < atMs + unansweredMs).length
-      const wanted = this.#hub.authority.wants(offers).slice(0, authWantMax - open)
+      const pending = [...state.asked.values()].filter((atMs) => nowMs < atMs + maxRetryMs).length
+      const wanted = this.#context.authority.wants(offers).slice(0, authWantMax - pending)
       if (wanted.length === 0) continue
       for (const name of wanted.map(toHex)) {
         state.asked.set(name, nowMs)
-        waits.set(name, Infinity)
+        retryTimes.set(name, Infinity)
       }
       peer.send(FRAME.authWant, encodeAuthWant(wanted))
     }
-    if (waits.size > 0) this.#later.once('ask', hurriedMs, () => this.ask())
+    if (retryTimes.size > 0) this.#timers.once('ask', initialRetryMs, () => this.ask())
   }
 
-  /** Until when each id that was asked for is waited for, by its hex. */
-  #waits(nowMs: number): Map<string, number> {
+  /** For each pending hex id, when another peer may be asked. Also expires old requests. */
+  #retryTimes(nowMs: number): Map<string, number> {
     const asked = new Map<string, { lastMs: number; count: number }>()
     for (const state of this.#states.values()) {
       for (const [name, atMs] of state.asked) {
-        if (nowMs >= atMs + lateMs) {
+        if (nowMs >= atMs + requestTtlMs) {
           state.asked.delete(name)
           state.unkept += 1
         } else {
@@ -138,11 +138,11 @@ export class Questions {
         }
       }
     }
-    return new Map([...asked].map(([name, { lastMs, count }]) => [name, lastMs + waitMs(count)]))
+    return new Map([...asked].map(([name, { lastMs, count }]) => [name, lastMs + retryDelayMs(count)]))
   }
 }
 
-/** How long the last of `count` peers that were asked is waited for. */
-function waitMs(count: number): number {
-  return Math.min(unansweredMs, hurriedMs * 2 ** (count - 1))
+/** The retry delay after `count` peers have been asked. */
+function retryDelayMs(count: number): number {
+  return Math.min(maxRetryMs, initialRetryMs * 2 ** (count - 1))
 }

@@ -6,36 +6,36 @@ import { shed } from '../pick.ts'
 import type { AuthoritySource } from '../ports.ts'
 
 const beaconType = 51
-/** Digests remembered as asked for; a beacon repeats its own every ten minutes. */
-const askedMax = 64
+/** Digests are remembered because a beacon repeats its digest every ten minutes. */
+const maxSeenDigests = 64
 
 /**
- * What beacons name and this node never believed: it is asked for at once, and once. Whether to
- * wait for it, and to go on searching, is for others to decide (S39, S40).
+ * Detects beacons with an authority digest that this node has never had, reporting each digest
+ * once. Callers decide whether to wait or keep searching for the statements (S39, S40).
  */
 export class Claims {
   readonly #network: Bytes
   readonly #authority: AuthoritySource
-  readonly #asked = new Set<string>()
+  readonly #seen = new Set<string>()
 
   constructor(network: Bytes, authority: AuthoritySource) {
     this.#network = network
     this.#authority = authority
   }
 
-  /** Whether `item`, which the pool has accepted into `ref`, names something new to ask for. */
+  /** Whether `item`, accepted into set `ref`, is a beacon with an unknown, unreported digest. */
   isNew(item: Bytes, ref: SetRef | null): boolean {
     if (ref?.type !== beaconType) return false
-    const digest = this.#digestOf(item)
+    const digest = this.#readDigest(item)
     if (digest === null || this.#authority.hadDigest(digest)) return false
     const name = toHex(digest)
-    if (this.#asked.has(name)) return false
-    this.#asked.add(name)
-    shed(this.#asked, askedMax)
+    if (this.#seen.has(name)) return false
+    this.#seen.add(name)
+    shed(this.#seen, maxSeenDigests)
     return true
   }
 
-  #digestOf(item: Bytes): Bytes | null {
+  #readDigest(item: Bytes): Bytes | null {
     try {
       const { body } = decodeEvidence(item, this.#network)
       return body.tag === 'beacon' ? body.beacon.digest : null

@@ -1,3 +1,4 @@
+/** Compares the newest local beacon with the one that a peer reports in HELLO. */
 import { alloc } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
@@ -6,19 +7,19 @@ import type { Hello } from '../../records/frames/hello.ts'
 import type { SetRef } from '../../records/frames/set-ref.ts'
 import type { Hub } from '../ports.ts'
 
-/** The set of what beacons say: the newest word of each key. */
+/** The evidence set that holds the latest beacon of each key. */
 export const beaconSet: SetRef = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
-/** A beacon dated further ahead of this clock is ignored, and so is who tells of one (S48). */
-const aheadMax = (5 * MINUTE) / SECOND
+/** Beacon times further in the future than this are ignored (S48). */
+const maxFutureSeconds = (5 * MINUTE) / SECOND
 
-/** The newest word of a beacon that is held here, as HELLO tells it; zeros: there is none. */
+/** Time and sequence number of the newest local beacon, or zeros if there is none. */
 export function newestBeacon({ pool, network }: Pick<Hub, 'pool' | 'network'>): HeardBeacon {
   const set = pool.sets().find(({ ref }) => ref.type === beaconSet.type)
   let newest: HeardBeacon = { beaconTsS: 0, beaconSeq: 0 }
   for (const { wire } of set?.members ?? []) {
-    const said = readSaid(wire, network)
-    if (said !== null && said.tsS > newest.beaconTsS) {
-      newest = { beaconTsS: said.tsS, beaconSeq: said.seq }
+    const evidence = tryDecodeEvidence(wire, network)
+    if (evidence !== null && evidence.tsS > newest.beaconTsS) {
+      newest = { beaconTsS: evidence.tsS, beaconSeq: evidence.seq }
     }
   }
   return newest
@@ -26,17 +27,17 @@ export function newestBeacon({ pool, network }: Pick<Hub, 'pool' | 'network'>): 
 
 export type HeardBeacon = Pick<Hello, 'beaconTsS' | 'beaconSeq'>
 
-/** Whether a peer has heard a newer beacon than this node, and is to be asked for it. */
+/** Whether the peer reports a newer beacon than this node has. */
 export function knowsNewerBeacon(
-  hub: Pick<Hub, 'pool' | 'network' | 'clock'>,
+  context: Pick<Hub, 'pool' | 'network' | 'clock'>,
   hello: Hello | null
 ) {
   if (hello === null || hello.beaconTsS === 0) return false
-  const latestS = hub.clock.wallMs() / SECOND + aheadMax
-  return hello.beaconTsS <= latestS && hello.beaconTsS > newestBeacon(hub).beaconTsS
+  const latestS = context.clock.wallMs() / SECOND + maxFutureSeconds
+  return hello.beaconTsS <= latestS && hello.beaconTsS > newestBeacon(context).beaconTsS
 }
 
-function readSaid(wire: Uint8Array, network: Uint8Array) {
+function tryDecodeEvidence(wire: Uint8Array, network: Uint8Array) {
   try {
     return decodeEvidence(wire, network)
   } catch (error) {

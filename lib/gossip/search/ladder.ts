@@ -1,40 +1,40 @@
+/** The escalation schedule of the search for withheld statements. */
 import { HOUR, MINUTE } from '../../base/units.ts'
 
-/** Rungs of the search, gentlest first; 0 is the ground. */
+/** Search steps, least disruptive first. */
 export type Rung = 1 | 2 | 3 | 4 | 5 | 6
 
-const top = 6
-/** Time for a rung to show what it brings. */
-const rungMs = 5 * MINUTE
-/** After the top: who is cut off for a day must not give up, and must not churn either. */
-const restMs = HOUR
+const lastStep = 6
+/** Time allowed for each step to take effect. */
+const stepIntervalMs = 5 * MINUTE
+/** Pause after the last step, so that an isolated node keeps trying without constant churn. */
+const restartDelayMs = HOUR
 
-/** Where a search stands; `dueMs` is on the steady clock, null while nobody searches. */
+/** `dueMs` is the monotonic time of the next step, or null if no search is running. */
 export interface Ladder {
-  /** The rung taken last; 0: none yet. */
+  /** The last step taken, or 0. */
   readonly rung: number
   readonly dueMs: number | null
 }
 
-/** Nobody searches. */
 export const ground: Ladder = { rung: 0, dueMs: null }
 
-/** Begins a search, whose first rung is due at once; one under way goes on as it is. */
-export function begin(ladder: Ladder, nowMs: number): Ladder {
-  return ladder.dueMs === null ? { rung: 0, dueMs: nowMs } : ladder
+/** Starts a search with its first step due immediately. A running search is unchanged. */
+export function begin(state: Ladder, nowMs: number): Ladder {
+  return state.dueMs === null ? { rung: 0, dueMs: nowMs } : state
 }
 
 /**
- * Takes the next rung if it is due: one, however late it is, since a machine that slept has not
- * tried the others. From the top it begins anew after an hour (S37, S39, S40).
+ * Advances if a step is due, but never by more than one, even after a suspend. Starts over an hour
+ * after the last step (S37, S39, S40).
  */
 export function climb(
-  ladder: Ladder,
+  state: Ladder,
   nowMs: number
 ): { readonly ladder: Ladder; readonly rung: Rung | null } {
-  const { dueMs } = ladder
-  if (dueMs === null || nowMs < dueMs) return { ladder, rung: null }
-  // The remainder of six, plus one, is a rung.
-  const rung = ((ladder.rung % top) + 1) as Rung
-  return { ladder: { rung, dueMs: nowMs + (rung === top ? restMs : rungMs) }, rung }
+  const { dueMs } = state
+  if (dueMs === null || nowMs < dueMs) return { ladder: state, rung: null }
+  // Always in the range 1 to 6.
+  const step = ((state.rung % lastStep) + 1) as Rung
+  return { ladder: { rung: step, dueMs: nowMs + (step === lastStep ? restartDelayMs : stepIntervalMs) }, rung: step }
 }

@@ -6,44 +6,43 @@ import type { Exchange } from '../exchange.ts'
 import type { Links } from '../links.ts'
 import type { Rungs } from './search.ts'
 
-/** Keys of the view dialled by the second rung, and kept peers beside them. */
-const strangersDialled = 8
-const outOfBand = 'no peer shows what is known to exist: bring the statements in a file'
+/** Step 2 dials this many exchanged keys, and as many cached peers. */
+const extraDials = 8
+const outOfBandMessage = 'no peer has the missing statements: import them from a file'
 
-/** What a search may use to come to peers that it has not asked. */
 export interface Reach {
   readonly log: Log
   readonly door: Pick<Door, 'key' | 'refresh' | 'revisit' | 'renew'>
   readonly links: Pick<Links, 'peers' | 'leave' | 'shedInbound'>
   readonly exchange: Pick<Exchange, 'reachOut'>
   readonly passive: Pick<Passive, 'visit'>
-  /** Hears why a step went wrong, by its name. */
+  /** Returns the error handler for a named step. */
   readonly failed: (step: string) => (error: unknown) => void
 }
 
-/** The ways to peers that may know more, gentlest first (S37, S39, S40). */
-export function rungsOf(reach: Reach): Rungs {
-  const { log, door, links, exchange, passive, failed } = reach
+/** The actions for finding better-informed peers, least disruptive first (S37, S39, S40). */
+export function rungsOf(deps: Reach): Rungs {
+  const { log, door: swarm, links, exchange, passive: peerCache, failed } = deps
   return {
-    1: () => door.refresh(failed('refresh')),
+    1: () => swarm.refresh(failed('refresh')),
     2: () => {
-      exchange.reachOut(strangersDialled)
-      passive.visit(strangersDialled)
+      exchange.reachOut(extraDials)
+      peerCache.visit(extraDials)
     },
-    3: () => door.revisit(failed('static peers')),
-    4: () => renew(reach),
+    3: () => swarm.revisit(failed('static peers')),
+    4: () => renew(deps),
     5: () => log('search-shed', { peers: links.shedInbound() }),
-    6: () => log('out-of-band', { text: outOfBand })
+    6: () => log('out-of-band', { text: outOfBandMessage })
   }
 }
 
-/** Comes anew under another key: whoever surrounds this one has to begin again. */
-function renew({ log, door, links, failed }: Reach): void {
-  const before = links.peers
+/** Rejoins with a new key, which forces an eclipse attacker to start over. */
+function renew({ log, door: swarm, links, failed }: Reach): void {
+  const oldPeers = links.peers
   const report = failed('renew')
-  const renewed = door.renew(report, () => {
-    links.leave(before)
-    log('search-renewed', { key: toHex(door.key) })
+  const renewed = swarm.renew(report, () => {
+    links.leave(oldPeers)
+    log('search-renewed', { key: toHex(swarm.key) })
   })
   renewed.catch(report)
 }

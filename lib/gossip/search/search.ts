@@ -2,65 +2,65 @@ import { SECOND } from '../../base/units.ts'
 import { begin, climb, ground, type Ladder, type Rung } from './ladder.ts'
 import type { Hub } from '../ports.ts'
 
-/** A whole fleet grows stale at one moment; it must not rejoin at one moment. */
+/** A whole fleet goes stale at the same moment and must not reconnect all at once. */
 const jitterMs = 30 * SECOND
 
-/** What each rung does. */
+/** The action for each step. */
 export type Rungs = Readonly<Record<Rung, () => void>>
 
-/** The search ladder at work: a rung per five minutes while somebody wants more than peers show. */
+/** Searches for statements that current peers do not provide, escalating every five minutes. */
 export class Search {
-  readonly #hub: Hub
-  readonly #rungs: Rungs
-  /** Asks all peers at each rung, before it: whoever came since the last one is asked too. */
-  readonly #ask: () => void
-  #ladder: Ladder = ground
+  readonly #context: Hub
+  readonly #actions: Rungs
+  /** Queries all peers before each step, including those that joined since the last one. */
+  readonly #queryPeers: () => void
+  #state: Ladder = ground
   #cancel: (() => void) | null = null
 
-  constructor(hub: Hub, rungs: Rungs, ask: () => void) {
-    this.#hub = hub
-    this.#rungs = rungs
-    this.#ask = ask
+  constructor(context: Hub, actions: Rungs, queryPeers: () => void) {
+    this.#context = context
+    this.#actions = actions
+    this.#queryPeers = queryPeers
   }
 
-  /** The rung taken last, 1 to 6; 0 while nobody searches. */
+  /** The last step taken, 1 to 6, or 0 if no search is running. */
   get rung(): number {
-    return this.#ladder.rung
+    return this.#state.rung
   }
 
   get isOn(): boolean {
-    return this.#ladder.dueMs !== null
+    return this.#state.dueMs !== null
   }
 
   start(): void {
-    this.#ladder = begin(this.#ladder, this.#hub.clock.steadyMs())
-    if (this.#cancel === null) this.#climb()
+    this.#state = begin(this.#state, this.#context.clock.steadyMs())
+    if (this.#cancel === null) this.#advance()
   }
 
   stop(): void {
     this.#cancel?.()
     this.#cancel = null
-    if (this.isOn) this.#hub.log('search-over', { rung: this.rung })
-    this.#ladder = ground
+    if (this.isOn) this.#context.log('search-over', { rung: this.rung })
+    this.#state = ground
   }
 
   close(): void {
     this.#cancel?.()
     this.#cancel = null
-    this.#ladder = ground
+    this.#state = ground
   }
 
-  #climb(): void {
-    const { clock, dice, log } = this.#hub
+  #advance(): void {
+    const { clock, dice: random, log } = this.#context
     const nowMs = clock.steadyMs()
-    const { ladder, rung } = climb(this.#ladder, nowMs)
-    this.#ladder = ladder
-    // Armed first: a rung may end the search.
-    const waitMs = Math.max(1, (ladder.dueMs ?? nowMs) - nowMs) + dice.next() * jitterMs
-    this.#cancel = clock.after(waitMs, () => this.#climb())
-    if (rung === null) return
-    log('search', { rung })
-    this.#ask()
-    this.#rungs[rung]()
+    const { ladder: state, rung: step } = climb(this.#state, nowMs)
+    this.#state = state
+    // Set the timer first, because the step may stop the search.
+    const waitMs = Math.max(1, (state.dueMs ?? nowMs) - nowMs) + random.next() * jitterMs
+    this.#cancel = clock.after(waitMs, () => this.#advance())
+    if (step === null) return
+    log('search', { rung: step })
+    this.#queryPeers()
+    this.#actions[step]()
   }
 }

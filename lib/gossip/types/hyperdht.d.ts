@@ -19,18 +19,18 @@ declare module 'hyperdht' {
     /** Public address as other nodes report it; null while unknown. */
     readonly host: string | null
     readonly port: number
-    /** The socket library; `lookup` asks the system for an address. */
+    /** The socket library. `lookup` uses the system resolver. */
     readonly udx: {
       lookup(host: string, options: { readonly family: 4 }): Promise<{ readonly host: string }>
     }
     bind(): Promise<void>
     localAddress(): DhtAddress | null
     connect(key: Uint8Array, options?: ConnectOptions): unknown
-    /** Who says that it can be reached under a topic, one answer per DHT node. */
+    /** Yields the peers announced on a topic, one result per DHT node. */
     lookup(
       topic: Uint8Array
     ): AsyncIterable<{ readonly peers: readonly { readonly publicKey: Uint8Array }[] }>
-    /** Says under a topic that a key can be reached; nobody checks whether it can. */
+    /** Announces a key on a topic. Reachability is not verified. */
     announce(
       topic: Uint8Array,
       keyPair: { readonly publicKey: Uint8Array; readonly secretKey: Uint8Array }

@@ -44,7 +44,7 @@ declare module 'hyperswarm' {
     listen(): Promise<unknown>
     joinPeer(key: Uint8Array): void
     leavePeer(key: Uint8Array): void
-    /** Ends connections, lookups and the sockets' traffic until `resume`. */
+    /** Closes connections and stops all network activity until `resume`. */
     suspend(): Promise<void>
     resume(): Promise<void>
     destroy(options?: { readonly force?: boolean }): Promise<void>

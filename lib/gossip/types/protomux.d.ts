@@ -10,7 +10,7 @@ declare module 'protomux' {
     decode(state: State): Uint8Array
   }
   export interface Message {
-    /** False: above the high-water mark, stop until `ondrain`. */
+    /** Returns false above the high-water mark. Wait for `ondrain` before sending more. */
     send(value: Uint8Array): boolean
   }
   export interface MuxChannel {
@@ -25,7 +25,7 @@ declare module 'protomux' {
   }
   export default class Protomux {
     static from(stream: object): Protomux
-    /** Channels that the peer opened and nobody paired; private, held by a contract test. */
+    /** Number of unpaired remote channels. Internal API, covered by a contract test. */
     readonly _remoteBacklog: number
     createChannel(options: {
       readonly protocol: string

@@ -10,16 +10,16 @@ declare module '@hyperswarm/secret-stream' {
         readonly keepAlive: number
       }
     )
-    /** True once the other end has proved its key, false if it never did. */
+    /** Resolves to whether the handshake succeeded. */
     readonly opened: Promise<boolean>
-    /** Of this end. */
+    /** The local public key. */
     readonly publicKey: Uint8Array
     /** Set once open. */
     readonly remotePublicKey: Uint8Array
     readonly rawBytesRead: number
     readonly rawBytesWritten: number
     readonly destroyed: boolean
-    /** Ends the stream when nothing came for so many milliseconds. */
+    /** Destroys the stream after `ms` without incoming data. */
     setTimeout(ms: number): void
     on(event: 'close', fn: () => void): void
     on(event: 'error', fn: (error: Error) => void): void

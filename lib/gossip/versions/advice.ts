@@ -10,10 +10,10 @@ import type { Peer } from '../peer.ts'
 import type { Hub } from '../ports.ts'
 import { judgePeer, type PeerVerdict } from './verdict.ts'
 
-/** The version of the channel from which on these frames exist. */
-const spokenFrom = 2
-/** How often it is looked whether another release runs here. */
-const lookEveryMs = 10 * SECOND
+/** First protocol version with the RUNS and BEHIND frames. */
+const minProtocolVersion = 2
+/** Interval for checking whether the local release changed. */
+const pollIntervalMs = 10 * SECOND
 
 /** A release that the fleet has completed. */
 export interface Newest {
@@ -23,48 +23,48 @@ export interface Newest {
 }
 
 export interface AdviceOptions {
-  /** What runs here. */
+  /** The release this node runs. */
   readonly running: () => Running | null
-  /** The newest release of a channel that the fleet has completed, null: none is known. */
+  /** The newest release the fleet has completed in a channel, or null if unknown. */
   readonly newest: (channel: string) => Newest | null
 }
 
 interface State {
   readonly in: Bucket
-  /** What it was told of last, in hex: each release once. */
+  /** The last release sent in BEHIND, in hex, to avoid repeats. */
   told: string
   verdict: PeerVerdict
 }
 
 /**
- * Who runs what: peers tell each other when that changes, and whoever lags behind is told. A peer
- * can name any release; a user hears of it only once its signed statement is here.
+ * Exchanges running releases with peers and notifies those that are behind. Peer claims are
+ * untrusted: a release is shown to the user only once its signed statement has arrived.
  */
 export class Advice {
-  readonly #hub: Hub
+  readonly #context: Hub
   readonly #options: AdviceOptions
   readonly #states = new Map<Peer, State>()
-  /** What peers say is newer than what runs here: the release in hex, by who says so. */
+  /** The release that each peer claims is newer than ours. */
   readonly #claims = new Map<Peer, Bytes>()
-  readonly #later: Later
-  /** Not asked for before the first look: the node behind `running` is made after its wire. */
-  #said = textOf(null)
+  readonly #timers: Later
+  /** Starts empty, because the node behind `running` is constructed after this object. */
+  #announced = releaseKey(null)
 
-  constructor(hub: Hub, options: AdviceOptions) {
-    this.#hub = hub
+  constructor(context: Hub, options: AdviceOptions) {
+    this.#context = context
     this.#options = options
-    this.#later = new Later(hub.clock)
-    this.#lookLater()
+    this.#timers = new Later(context.clock)
+    this.#schedulePoll()
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.#states.clear()
     this.#claims.clear()
   }
 
   joined(peer: Peer): void {
-    const limit = new Bucket(this.#hub.clock, { burst: 8, perSecond: () => SECOND / MINUTE })
+    const limit = new Bucket(this.#context.clock, { burst: 8, perSecond: () => SECOND / MINUTE })
     this.#states.set(peer, { in: limit, told: '', verdict: 'none' })
     this.look()
   }
@@ -74,38 +74,36 @@ export class Advice {
     this.#claims.delete(peer)
   }
 
-  /** RUNS of a peer. */
   runs(peer: Peer, running: Running | null): void {
     if (this.#states.get(peer)?.in.take() !== true) return
     peer.running = running
     this.look()
   }
 
-  /** BEHIND of a peer. */
   behind(peer: Peer, release: Bytes): void {
     if (this.#states.get(peer)?.in.take() !== true) return
-    const before = this.#claims.get(peer)
+    const previous = this.#claims.get(peer)
     this.#claims.set(peer, release)
-    if (before !== undefined && equal(before, release)) return
-    this.#hub.log('gossip-behind', { peer: peer.label, release: toHex(release) })
+    if (previous !== undefined && equal(previous, release)) return
+    this.#context.log('gossip-behind', { peer: peer.label, release: toHex(release) })
   }
 
-  /** The release that most peers call newer than ours, and how many do; null: none does. */
+  /** The release that most peers claim is newer than ours, with their count, or null. */
   claimed(): { readonly release: Bytes; readonly by: number } | null {
     const counts = new Map<string, { readonly release: Bytes; by: number }>()
     for (const release of this.#claims.values()) {
-      const held = counts.get(toHex(release)) ?? { release, by: 0 }
-      held.by += 1
-      counts.set(toHex(release), held)
+      const tally = counts.get(toHex(release)) ?? { release, by: 0 }
+      tally.by += 1
+      counts.set(toHex(release), tally)
     }
-    const [most] = [...counts.values()].toSorted((a, b) => b.by - a.by)
-    return most ?? null
+    const [top] = [...counts.values()].toSorted((a, b) => b.by - a.by)
+    return top ?? null
   }
 
   verdict(peer: Peer): PeerVerdict {
     const { running } = peer
     if (running === null) return 'none'
-    const { authority } = this.#hub
+    const { authority } = this.#context
     const { trustVersion, digest } = authority.heads()
     return judgePeer(running, {
       height: authority.height(running.channel),
@@ -114,49 +112,49 @@ export class Advice {
     })
   }
 
-  /** Judges all peers anew; true if a verdict changed. Who is behind is told, each release once. */
+  /** Reclassifies all peers and notifies those behind. Returns whether any verdict changed. */
   look(): boolean {
-    let isNews = false
-    const lowest = this.#hub.authority.protoLow()
+    let hasChanged = false
+    const lowest = this.#context.authority.protoLow()
     for (const [peer, state] of this.#states) {
       const verdict = this.verdict(peer)
-      isNews ||= verdict !== state.verdict
+      hasChanged ||= verdict !== state.verdict
       state.verdict = verdict
       peer.verdict = verdict
       peer.isOutdated = (peer.hello?.high ?? lowest) < lowest
-      if (verdict !== 'behind' || peer.running === null || peer.version < spokenFrom) continue
+      if (verdict !== 'behind' || peer.running === null || peer.version < minProtocolVersion) continue
       const newest = this.#options.newest(peer.running.channel)
       if (newest === null || state.told === toHex(newest.release)) continue
       state.told = toHex(newest.release)
       peer.send(FRAME.behind, encodeBehind(newest.release))
     }
-    return isNews
+    return hasChanged
   }
 
-  #lookLater(): void {
-    this.#later.once('look', this.#hub.scaled(lookEveryMs), () => {
-      this.#tellOwn()
-      if (this.look()) this.#hub.changed()
-      this.#lookLater()
+  #schedulePoll(): void {
+    this.#timers.once('look', this.#context.scaled(pollIntervalMs), () => {
+      this.#announceRunning()
+      if (this.look()) this.#context.changed()
+      this.#schedulePoll()
     })
   }
 
-  #tellOwn(): void {
+  #announceRunning(): void {
     const running = this.#options.running()
-    if (textOf(running) === this.#said) return
-    this.#said = textOf(running)
-    // Who said that we are behind judges anew, and says so again if it is still true.
+    if (releaseKey(running) === this.#announced) return
+    this.#announced = releaseKey(running)
+    // The claims were about the previous release. Peers re-evaluate on RUNS.
     this.#claims.clear()
-    const heads = encodeHeads(this.#hub.authority.heads())
+    const heads = encodeHeads(this.#context.authority.heads())
     for (const peer of this.#states.keys()) {
-      if (peer.version < spokenFrom) continue
-      // First what we believe: what runs here must not look as if nobody had admitted it.
+      if (peer.version < minProtocolVersion) continue
+      // Send HEADS first, or the peer could classify the new release as unadmitted.
       peer.send(FRAME.heads, heads)
       peer.send(FRAME.runs, encodeRuns(running))
     }
   }
 }
 
-function textOf(running: Running | null): string {
+function releaseKey(running: Running | null): string {
   return running === null ? '' : `${running.channel} ${running.epoch} ${running.seq}`
 }

@@ -6,37 +6,37 @@ import type { WireOptions } from '../options.ts'
 import type { Hub } from '../ports.ts'
 import { newestBeacon } from '../search/heard.ts'
 
-/** What this node says of itself when a channel opens; `shardBits` as it counts the fleet. */
-export function helloOf(hub: Hub, options: WireOptions, shardBits: number): Hello {
+/** Builds the HELLO that this node sends when a channel opens. */
+export function helloOf(context: Hub, options: WireOptions, shardBits: number): Hello {
   const { keyPair, membership, nodePair, servesBytes, running, versions } = options
-  const { trustVersion, digest } = hub.authority.heads()
+  const { trustVersion, digest } = context.authority.heads()
   const roles =
     (servesBytes === false ? 0 : HELLO_ROLE.servesBytes) |
-    (hub.catchingUp() || isLate(options) ? HELLO_ROLE.catchingUp : 0) |
+    (context.catchingUp() || isBehindFleet(options) ? HELLO_ROLE.catchingUp : 0) |
     (membership !== null && nodePair !== null ? HELLO_ROLE.certified : 0) |
     (keyPair === null ? 0 : HELLO_ROLE.keepsKey)
   return {
     ...(versions ?? wireVersions),
-    features: takesData(options) ? HELLO_FEATURE.data : 0,
+    features: supportsDataConnections(options) ? HELLO_FEATURE.data : 0,
     roles,
     shardBits,
-    clockS: clampSeconds(hub.clock.wallMs()),
+    clockS: clampSeconds(context.clock.wallMs()),
     trustVersion,
     digest,
     running: running?.() ?? null,
-    ...newestBeacon(hub)
+    ...newestBeacon(context)
   }
 }
 
-/** The fleet has completed a newer release than the one that runs here. */
-function isLate({ running, newest }: WireOptions): boolean {
-  const here = running?.() ?? null
-  const there = here === null ? null : (newest?.(here.channel) ?? null)
-  return here !== null && there !== null && compareOrder(here, there) < 0
+/** Whether the fleet has completed a newer release than this node runs. */
+function isBehindFleet({ running, newest }: WireOptions): boolean {
+  const local = running?.() ?? null
+  const completed = local === null ? null : (newest?.(local.channel) ?? null)
+  return local !== null && completed !== null && compareOrder(local, completed) < 0
 }
 
-/** Bytes may go over connections of their own, but not beside the swarm of an app. */
-function takesData({ swarm, dataPort }: WireOptions): boolean {
+/** Data connections are unavailable on an app's swarm. */
+function supportsDataConnections({ swarm, dataPort }: WireOptions): boolean {
   return swarm === undefined && dataPort !== 'off'
 }
 

@@ -2,30 +2,30 @@ import type { Running } from '../../records/frames/hello.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
 
 /**
- * What a node makes of the release a peer runs. `none`: nothing, or it did not say. `current`: the
- * newest one that the fleet has completed, or one that is on its way. `behind`: an older one; it is
- * told, and served last. `ahead`: one that this node has not heard of while the two still differ in
- * what they believe, as everybody does who has just upgraded. `unadmitted`: both believe the same,
- * and what it runs was never admitted: its evidence is not listened to.
+ * Classification of the release that a peer runs.
+ * - `none`: it reports no release.
+ * - `current`: the newest completed release, or one being rolled out.
+ * - `behind`: an older release. The peer is notified and served last.
+ * - `ahead`: an unknown release while the trust states differ, as is normal after an upgrade.
+ * - `unadmitted`: an unknown release although the trust states match. Its evidence is ignored.
  */
 export type PeerVerdict = 'none' | 'current' | 'behind' | 'ahead' | 'unadmitted'
 
-/** The place of a release in its channel. */
+/** The position of a release in its channel. */
 export type Order = Pick<Running, 'epoch' | 'seq'>
 
 export interface Known {
-  /** The highest order that was ever admitted here in the channel of the peer; null: none. */
+  /** The highest position ever admitted locally in the peer's channel, or null. */
   readonly height: Order | null
-  /** The newest release of that channel that the fleet has completed; null: none is known. */
+  /** The newest release the fleet has completed in that channel, or null if unknown. */
   readonly completed: Order | null
-  /** Whether the peer believes just what this node does. */
+  /** Whether the peer's authority digest equals ours. */
   readonly agrees: boolean
 }
 
-/** Judges what a peer says it runs. */
-export function judgePeer(running: Running | null, known: Known): PeerVerdict {
+export function judgePeer(running: Running | null, context: Known): PeerVerdict {
   if (running === null) return 'none'
-  const { height, completed, agrees } = known
+  const { height, completed, agrees } = context
   if (height === null || compareOrder(running, height) > 0) return agrees ? 'unadmitted' : 'ahead'
   return completed !== null && compareOrder(running, completed) < 0 ? 'behind' : 'current'
 }

@@ -1,42 +1,42 @@
+/** XOR fingerprints of evidence sets, which anti-entropy compares to find differences. */
 import { alloc, fromHex, type Bytes } from '../../base/bytes.ts'
 import type { SetView } from '../../crowd/ports.ts'
 import type { SetRef } from '../../records/frames/set-ref.ts'
 import { bucketCount, type Sum } from '../../records/frames/walk.ts'
 import type { Peer } from '../peer.ts'
 
-/** Short ids differ per connection, so a set is summed up for one peer at a time. */
-type Reader = Pick<Peer, 'sids'>
+/** Short ids differ per connection, so fingerprints are computed per peer. */
+type ShortIdSource = Pick<Peer, 'sids'>
 
-/** What stands for a set that is not held here. */
+/** Placeholder for a set that this node does not have. */
 export function emptySet(set: SetRef): SetView {
   return { ref: set, count: 0, kthRank: alloc(8).fill(0xff), members: [] }
 }
 
-/** A whole set in a few bytes: equal for two peers that hold the same. */
-export function summary(peer: Reader, view: SetView): Sum {
+/** A compact summary that is equal on both sides if their sets are equal. */
+export function summary(peer: ShortIdSource, view: SetView): Sum {
   const fingerprint = alloc(8)
-  for (const sid of peer.sids(view).keys()) fold(fingerprint, fromHex(sid))
+  for (const sid of peer.sids(view).keys()) xorInto(fingerprint, fromHex(sid))
   return { set: view.ref, count: view.count, kthRank: view.kthRank, fingerprint }
 }
 
-/** The same in parts, so that the one that differs can be told. */
-export function fingerprints(peer: Reader, view: SetView): Bytes[] {
-  const all = Array.from({ length: bucketCount }, () => alloc(8))
+/** One fingerprint per bucket, to narrow down where two sets differ. */
+export function fingerprints(peer: ShortIdSource, view: SetView): Bytes[] {
+  const buckets = Array.from({ length: bucketCount }, () => alloc(8))
   for (const sid of peer.sids(view).keys()) {
     const bytes = fromHex(sid)
-    const fingerprint = all[bucketOf(bytes)]
-    if (fingerprint !== undefined) fold(fingerprint, bytes)
+    const fingerprint = buckets[bucketOf(bytes)]
+    if (fingerprint !== undefined) xorInto(fingerprint, bytes)
   }
-  return all
+  return buckets
 }
 
-function fold(into: Bytes, bytes: Bytes): void {
+function xorInto(into: Bytes, bytes: Bytes): void {
   for (let index = 0; index < into.byteLength; index++) {
     into[index] = (into[index] ?? 0) ^ (bytes[index] ?? 0)
   }
 }
 
-/** The part of a set that a short id lies in. */
 export function bucketOf(sid: Bytes): number {
   return (sid[0] ?? 0) >> 2
 }

@@ -23,93 +23,93 @@ import type { Hub } from '../ports.ts'
 import type { Spread } from '../spread.ts'
 import { bucketOf, emptySet, fingerprints, isMarked, mark, summary } from './sums.ts'
 
-const sumEveryMs = 30 * SECOND
-const sumSpreadMs = 20 * SECOND
+const roundIntervalMs = 30 * SECOND
+const roundJitterMs = 20 * SECOND
 /** SUM frames sent on connect; more sets come with later rounds. */
 const firstFrames = 8
-/** After the last frame of a walk its pushes are on their way. */
-const pushesMs = 5 * SECOND
-const roundsKept = 64
-/** Short ids in one IDS, and the time in which a peer checks as many signatures. */
-const listedMax = 1_024
-const listEveryMs = (listedMax / verifyPerPeerPerSecondMax) * SECOND
+/** Time allowed for pushes to arrive after the last frame of a round. */
+const pushGraceMs = 5 * SECOND
+const maxRounds = 64
+/** Short ids per IDS frame. Frames are paced to the peer's signature verification rate. */
+const maxIdsPerFrame = 1_024
+const listEveryMs = (maxIdsPerFrame / verifyPerPeerPerSecondMax) * SECOND
 
 interface State {
   readonly sums: Bucket
   readonly steps: Bucket
-  /** It has had its first walk. */
+  /** Whether the initial round has started. */
   hasBegun: boolean
-  /** Where the next SUM begins when there are more sets than fit. */
+  /** Index of the first set in the next SUM, when the sets exceed one frame. */
   offset: number
-  /** Our SUM that the peer has not finished answering. */
+  /** When the pending SUM was sent, or null if none is pending. */
   startedMs: number | null
   differs: boolean
 }
 
-/** One SUM that was answered to the end. */
+/** A completed SUM exchange. */
 export interface Round {
   readonly peer: string
   readonly startedMs: number
-  /** When what it brought had time to arrive. */
+  /** The time by which the round's pushes should have arrived. */
   readonly doneMs: number
   readonly counted: boolean
 }
 
 /**
- * Anti-entropy: SUM, BUCKETS, IDS, then what either side lacks. Repairs both directions; equal sets
- * cost one frame and one HEADS, which ends every answer.
+ * Reconciles evidence sets with peers in both directions: SUM, BUCKETS, IDS, then the missing
+ * items. Equal sets cost only a SUM and the HEADS that ends every reply.
  */
 export class Walk {
-  readonly #hub: Hub
-  readonly #spread: Spread
+  readonly #context: Hub
+  readonly #broadcast: Spread
   readonly #states = new Map<Peer, State>()
-  readonly #later: Later
+  readonly #timers: Later
   readonly #rounds: Round[] = []
 
-  constructor(hub: Hub, spread: Spread) {
-    this.#hub = hub
-    this.#spread = spread
-    this.#later = new Later(hub.clock)
+  constructor(context: Hub, broadcast: Spread) {
+    this.#context = context
+    this.#broadcast = broadcast
+    this.#timers = new Later(context.clock)
     this.#schedule()
   }
 
   close(): void {
-    this.#later.close()
+    this.#timers.close()
     this.#states.clear()
   }
 
-  /** Rounds answered to the end, oldest first. */
+  /** Completed rounds, oldest first. */
   get rounds(): readonly Round[] {
     return this.#rounds
   }
 
   joined(peer: Peer): void {
-    const shrunk = (burst: number, perTenSeconds: number): Bucket =>
-      new Bucket(this.#hub.clock, {
+    const scaledBucket = (burst: number, perTenSeconds: number): Bucket =>
+      new Bucket(this.#context.clock, {
         burst,
-        perSecond: () => (perTenSeconds * SECOND) / this.#hub.scaled(10 * SECOND)
+        perSecond: () => (perTenSeconds * SECOND) / this.#context.scaled(10 * SECOND)
       })
-    const sums = shrunk(2 * firstFrames, 1)
-    const steps = shrunk(4 * firstFrames * sumMax, sumMax)
-    const now = { hasBegun: false, offset: 0, startedMs: null, differs: false }
-    this.#states.set(peer, { sums, steps, ...now })
+    const sums = scaledBucket(2 * firstFrames, 1)
+    const steps = scaledBucket(4 * firstFrames * sumMax, sumMax)
+    const initial = { hasBegun: false, offset: 0, startedMs: null, differs: false }
+    this.#states.set(peer, { sums, steps, ...initial })
   }
 
   left(peer: Peer): void {
     this.#states.delete(peer)
   }
 
-  /** Begins a walk with every peer: a verdict is near and must rest on all there is. */
+  /** Starts a round with every peer, so that an imminent verdict uses all available evidence. */
   startAll(): void {
     for (const peer of this.#states.keys()) this.start(peer)
   }
 
-  /** Begins a walk with `count` peers drawn at random. */
+  /** Starts a round with `count` random peers. */
   startSome(count: number): void {
-    for (const peer of pick(this.#hub.dice, [...this.#states.keys()], count)) this.start(peer)
+    for (const peer of pick(this.#context.dice, [...this.#states.keys()], count)) this.start(peer)
   }
 
-  /** Begins the first walk with a peer, which tells of more sets than a later one; once. */
+  /** Starts the initial round with a peer, which covers more sets than later ones. Idempotent. */
   first(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.hasBegun || !peer.ready) return
@@ -117,12 +117,12 @@ export class Walk {
     this.start(peer, firstFrames)
   }
 
-  /** Sends SUM of all live sets that fit; the rest in the next rounds. */
+  /** Sends summaries of as many live sets as fit. Later rounds cover the rest. */
   start(peer: Peer, frames = 1): void {
     const state = this.#states.get(peer)
     if (state === undefined) return
-    const views = [...this.#hub.pool.sets()].toSorted(firstFirst)
-    state.startedMs = this.#hub.clock.steadyMs()
+    const views = [...this.#context.pool.sets()].toSorted(byPriority)
+    state.startedMs = this.#context.clock.steadyMs()
     state.differs = false
     for (let frame = 0; frame < frames; frame++) {
       if (state.offset >= views.length) state.offset = 0
@@ -133,113 +133,113 @@ export class Walk {
     }
   }
 
-  /** Asks for one set, from its second step on: the peer is known to hold more of it. */
+  /** Reconciles one set that is known to differ, skipping the SUM step. */
   ask(peer: Peer, set: SetRef): void {
-    const fingerprintsNow = fingerprints(peer, this.#view(set))
-    peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: fingerprintsNow }))
+    const local = fingerprints(peer, this.#view(set))
+    peer.send(FRAME.buckets, encodeBuckets({ set, fingerprints: local }))
   }
 
-  /** SUM of a peer; false if it came too often and gets no answer. */
+  /** Handles SUM. Returns false if the frame was dropped by the rate limit. */
   sums(peer: Peer, sums: readonly Sum[]): boolean {
     const state = this.#states.get(peer)
     if (state?.sums.take() !== true) return false
-    const views = new Map(this.#hub.pool.sets().map((view) => [setKey(view.ref), view]))
-    for (const theirs of sums) {
-      const view = views.get(setKey(theirs.set)) ?? emptySet(theirs.set)
-      const mine = summary(peer, view)
-      if (mine.count === theirs.count && equal(mine.fingerprint, theirs.fingerprint)) continue
+    const views = new Map(this.#context.pool.sets().map((view) => [setKey(view.ref), view]))
+    for (const remote of sums) {
+      const view = views.get(setKey(remote.set)) ?? emptySet(remote.set)
+      const local = summary(peer, view)
+      if (local.count === remote.count && equal(local.fingerprint, remote.fingerprint)) continue
       peer.send(
         FRAME.buckets,
-        encodeBuckets({ set: theirs.set, fingerprints: fingerprints(peer, view) })
+        encodeBuckets({ set: remote.set, fingerprints: fingerprints(peer, view) })
       )
     }
     return true
   }
 
-  /** HEADS of a peer: the end of its answer, if we asked. */
+  /** Handles HEADS, which completes the pending round, if any. */
   answered(peer: Peer): void {
     const state = this.#states.get(peer)
     if (state === undefined || state.startedMs === null) return
-    const nowMs = this.#hub.clock.steadyMs()
-    const doneMs = state.differs ? nowMs + this.#hub.scaled(pushesMs) : nowMs
+    const nowMs = this.#context.clock.steadyMs()
+    const doneMs = state.differs ? nowMs + this.#context.scaled(pushGraceMs) : nowMs
     const { startedMs } = state
     state.startedMs = null
     this.#rounds.push({ peer: toHex(peer.key), startedMs, doneMs, counted: peer.counted })
-    if (this.#rounds.length > roundsKept) this.#rounds.shift()
+    if (this.#rounds.length > maxRounds) this.#rounds.shift()
   }
 
-  /** BUCKETS of a peer: it gets our short ids of those that differ. */
-  buckets(peer: Peer, { set, fingerprints: theirs }: Buckets): void {
+  /** Handles BUCKETS by sending our short ids for the buckets that differ. */
+  buckets(peer: Peer, { set, fingerprints: remote }: Buckets): void {
     const state = this.#states.get(peer)
     if (state?.steps.take() !== true) return
-    const mine = fingerprints(peer, this.#view(set))
-    const open = theirs.flatMap((fingerprint, bucket) =>
-      equal(fingerprint, mine[bucket] ?? alloc(8)) ? [] : [bucket]
+    const local = fingerprints(peer, this.#view(set))
+    const differing = remote.flatMap((fingerprint, bucket) =>
+      equal(fingerprint, local[bucket] ?? alloc(8)) ? [] : [bucket]
     )
-    if (open.length === 0) return
+    if (differing.length === 0) return
     state.differs = true
-    this.#list(peer, set, open)
+    this.#sendIds(peer, set, differing)
   }
 
   /**
-   * Tells the short ids in these buckets, as many whole ones as a peer takes in at a time; the rest
-   * follows when it has. A node that joins lacks thousands of memberships at once.
+   * Sends the short ids in these buckets, in paced batches of whole buckets. Pacing matters because
+   * a new node can lack thousands of memberships.
    */
-  #list(peer: Peer, set: SetRef, buckets: readonly number[]): void {
-    const held = new Map<number, (readonly [Bytes, string, Bytes])[]>()
+  #sendIds(peer: Peer, set: SetRef, buckets: readonly number[]): void {
+    const byBucket = new Map<number, (readonly [Bytes, string, Bytes])[]>()
     for (const [sid, id] of peer.sids(this.#view(set))) {
       const bytes = fromHex(sid)
       const bucket = bucketOf(bytes)
-      held.set(bucket, [...(held.get(bucket) ?? []), [bytes, sid, id]])
+      byBucket.set(bucket, [...(byBucket.get(bucket) ?? []), [bytes, sid, id]])
     }
     const mask = alloc(bucketCount / 8)
     const sids: Bytes[] = []
     let taken = 0
     for (const bucket of buckets) {
-      const members = held.get(bucket) ?? []
-      if (taken > 0 && sids.length + members.length > listedMax) break
+      const members = byBucket.get(bucket) ?? []
+      if (taken > 0 && sids.length + members.length > maxIdsPerFrame) break
       taken += 1
       mark(mask, bucket)
-      for (const [bytes, sid, id] of members.slice(0, listedMax)) {
-        this.#spread.advertise(peer, sid, id)
+      for (const [bytes, sid, id] of members.slice(0, maxIdsPerFrame)) {
+        this.#broadcast.advertise(peer, sid, id)
         sids.push(bytes)
       }
     }
-    this.#spread.expect(peer, idsMax)
+    this.#broadcast.expect(peer, idsMax)
     peer.send(FRAME.ids, encodeIds({ set, mask, sids }))
-    const left = buckets.slice(taken)
-    if (left.length === 0) return
-    this.#later.once(`list ${peer.label} ${setKey(set)}`, listEveryMs, () => {
-      if (this.#states.has(peer)) this.#list(peer, set, left)
+    const remaining = buckets.slice(taken)
+    if (remaining.length === 0) return
+    this.#timers.once(`list ${peer.label} ${setKey(set)}`, listEveryMs, () => {
+      if (this.#states.has(peer)) this.#sendIds(peer, set, remaining)
     })
   }
 
-  /** IDS of a peer: we ask for what we lack and give what it lacks. */
+  /** Handles IDS: requests the items we lack and sends those the peer lacks. */
   ids(peer: Peer, { set, mask, sids }: Ids): void {
     const state = this.#states.get(peer)
     if (state?.steps.take() !== true) return
-    const theirs = new Set(sids.map(toHex))
-    this.#spread.wishes.list(peer, set, [...theirs])
+    const remote = new Set(sids.map(toHex))
+    this.#broadcast.wishes.list(peer, set, [...remote])
     for (const [sid, id] of peer.sids(this.#view(set))) {
-      if (theirs.has(sid) || !isMarked(mask, bucketOf(fromHex(sid)))) continue
-      const item = this.#hub.pool.get(id)
-      if (item !== null) this.#spread.give(peer, item)
+      if (remote.has(sid) || !isMarked(mask, bucketOf(fromHex(sid)))) continue
+      const item = this.#context.pool.get(id)
+      if (item !== null) this.#broadcast.give(peer, item)
     }
   }
 
-  /** A set we do not hold is an empty one. */
+  /** Unknown sets are treated as empty. */
   #view(set: SetRef): SetView {
     const name = setKey(set)
-    const held = this.#hub.pool.sets().find(({ ref }) => setKey(ref) === name)
-    return held ?? emptySet(set)
+    const view = this.#context.pool.sets().find(({ ref }) => setKey(ref) === name)
+    return view ?? emptySet(set)
   }
 
   #schedule(): void {
-    const everyMs = sumEveryMs - sumSpreadMs / 2 + this.#hub.dice.next() * sumSpreadMs
-    this.#later.once('sum', this.#hub.scaled(everyMs), () => {
+    const everyMs = roundIntervalMs - roundJitterMs / 2 + this.#context.dice.next() * roundJitterMs
+    this.#timers.once('sum', this.#context.scaled(everyMs), () => {
       const counted = [...this.#states.keys()].filter((peer) => peer.counted)
-      // Half of the rounds go to those whose word settles anything, members first.
-      const [peer] = this.#hub.dice.next() < 0.5 ? pickPeers(this.#hub.dice, counted, 1) : []
+      // Half of the rounds go to peers that count towards settling, preferring members.
+      const [peer] = this.#context.dice.next() < 0.5 ? pickPeers(this.#context.dice, counted, 1) : []
       if (peer === undefined) this.startSome(1)
       else this.start(peer)
       this.#schedule()
@@ -247,14 +247,14 @@ export class Walk {
   }
 }
 
-/** Slots make the rest readable, acts and verdicts stop or spare it; then the newest. */
-function firstFirst(x: SetView, y: SetView): number {
-  return urgency(x.ref) - urgency(y.ref) || y.ref.a - x.ref.a || y.ref.b - x.ref.b
+/** Memberships first (other evidence needs them), then rollout controls, then the newest sets. */
+function byPriority(x: SetView, y: SetView): number {
+  return priority(x.ref) - priority(y.ref) || y.ref.a - x.ref.a || y.ref.b - x.ref.b
 }
 
-function urgency({ type }: SetRef): number {
+function priority({ type }: SetRef): number {
   if (type === 0) return 0
-  // Attestations, brakes, beacons and verdicts: few, small, and a step may hang on each.
+  // Attestations, brakes, beacons and verdicts are few and small, and can block a rollout step.
   if (type === 35 || type >= 48) return 1
   return type === 32 ? 2 : 3
 }
