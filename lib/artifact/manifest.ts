@@ -104,7 +104,7 @@ export function decodeManifest(bytes: Bytes, platform = ''): Manifest {
   if (!equal(reader.bytes(4), magic)) throw reader.broken('does not begin with "OTAM"')
   const [foundVersion, foundAlg] = [reader.u8(), reader.u8()]
   if (foundVersion !== version || foundAlg !== hashAlg) {
-    const message = `the manifest has version ${foundVersion} and hash ${foundAlg}, expected 1 and 1`
+    const message = `the manifest has version ${foundVersion} and hash ${foundAlg}, not 1 and 1`
     throw new OtaError('UNSUPPORTED', message)
   }
   const count = reader.varint(treeEntriesMax)

@@ -23,7 +23,7 @@ const ownerExec = 0o100
 export async function scanTree(disk: Disk, folder: string): Promise<Manifest> {
   const root = await disk.stat(folder)
   if (root === null || root.type !== 'folder') throw badPath(folder, 'is not a folder')
-  const walk = { disk, folder, entries: [], lanes: new Lanes(), windows: [] }
+  const walk: Walk = { disk, folder, entries: [], lanes: new Lanes(), windows: [] }
   try {
     await scanFolder(walk, '')
     await walk.lanes.end()

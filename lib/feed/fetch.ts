@@ -191,7 +191,7 @@ export class Fetch {
     })
     // The promise is never awaited if the block turns out to be on disk.
     promise.catch(noop)
-    const waiter = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, came: promise, give, fail }
+    const waiter: Wait = { index, sinceMs: this.#deps.clock.steadyMs(), withinMs, came: promise, give, fail }
     this.#waiters.add(waiter)
     this.#start()
     this.#scheduler.wantFirst(index)

@@ -60,14 +60,14 @@ export class Mailboxes {
   #denylist: Denied | null = null
   #liveness: Pulses | null = null
 
-  constructor(clock: Clock, log: Log, cores: Cores, own: MailboxOptions) {
+  constructor(clock: Clock, log: Log, cores: Cores, options: MailboxOptions) {
     this.#clock = clock
     this.#log = log
     this.#cores = cores
-    this.#disk = own.disk
-    this.#folder = own.folder
-    this.#withinMs = own.withinMs
-    this.#hasPeers = own.hasPeers
+    this.#disk = options.disk
+    this.#folder = options.folder
+    this.#withinMs = options.withinMs
+    this.#hasPeers = options.hasPeers
   }
 
   async open(): Promise<void> {

@@ -147,7 +147,8 @@ function checkLength(file: FileReader, path: string, { cores }: BundleHead): voi
 
 async function readFrame(file: FileReader, part: 'head' | 'paper'): Promise<Bytes> {
   const size = decodeFrameHead(await file.take(frameHeadBytes))
-  if (size > frameBytesMaxOf[part]) throw tooLong(`a ${part}`, size, frameBytesMaxOf[part])
+  const label = part === 'head' ? 'the header' : 'a record'
+  if (size > frameBytesMaxOf[part]) throw tooLong(label, size, frameBytesMaxOf[part])
   return await file.take(size)
 }
 
