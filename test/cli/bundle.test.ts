@@ -119,7 +119,7 @@ test('what is in a file is not believed because it is there', async (t) => {
   await other.desk.must('a', 'export', '-o', strange)
   const wrong = await machine.say('import', strange)
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
-  t.ok(wrong.final?.message?.includes('is of network'), wrong.final?.message)
+  t.ok(wrong.final?.message?.includes('belongs to network'), wrong.final?.message)
 
   // Nothing of all this is left in the home, and the good one still goes in.
   const held = await disk.list(join(machine.home, 'trusted'))

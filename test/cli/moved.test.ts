@@ -24,7 +24,7 @@ test('a copied store is refused by name, and the original goes on', async (t) =>
     errorOf(refused),
     'open the core store: it was copied or moved, and a copy would fork its feeds'
   )
-  t.ok(hintOf(refused).startsWith('go on where it was made'))
+  t.ok(hintOf(refused).startsWith('use the original location'))
   t.is((await desk.run('a', ...commit)).exit, 0, 'the original is not touched')
 
   // what the hint says: without its cores it must first hear from peers how long its feed is

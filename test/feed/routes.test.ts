@@ -190,7 +190,7 @@ test('a release whose ways cost bytes for nothing is held, and says so', async (
   const options = { into: `${top}/into`, bases: [baseOf(a)] }
   const held = node.store.fetchTree(bad.artifact, options)
   t.is(await codeOf(held), 'HELD')
-  await t.exception(held, /fetch budget: the release has cost \d+ bytes and may cost \d+/)
+  await t.exception(held, /fetch budget exceeded: the release has used \d+ of \d+ bytes/)
   t.is(told(node, 'PATCH_FAILED'), 2, 'the patch and the stream')
   const before = wire.bytes.value
   t.is(await codeOf(node.store.fetchTree(bad.artifact, options)), 'HELD')
