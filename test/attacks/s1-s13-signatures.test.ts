@@ -1,3 +1,4 @@
+/** Attacks on statement signatures and thresholds. */
 import test from 'brittle'
 import { alloc, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -35,12 +36,12 @@ import {
   wire
 } from '../tools/people.ts'
 
-// One network with three people, any two of whom release and are root; person 4 enrols.
+// The root and release roles need two of signers 1 to 3. Signer 4 is the enroller.
 const network = foundNetwork()
 const bare = unsigned(network.id, { tag: 'release', release: makeRelease(network.id) })
 const release = signed(bare, [1, 2])
 
-test('S1 one signature short is pending, and any carrier may bring the missing one', async (t) => {
+test('S1 a statement one signature short is pending until any peer supplies it', async (t) => {
   const node = await nodeOf(network)
   const first = await node.take(signed(bare, [1]))
   t.is(told(first), 'pending THRESHOLD_NOT_MET')
@@ -52,7 +53,7 @@ test('S1 one signature short is pending, and any carrier may bring the missing o
   t.is(node.authority.believed.releases.length, 1)
 })
 
-test('S2 one signer repeated is still one signer', async (t) => {
+test('S2 a repeated signer counts once', async (t) => {
   const node = await nodeOf(network)
   const once = entryOf(bare, 1)
   const twice = { ...bare, entries: [once, once] }
@@ -60,8 +61,7 @@ test('S2 one signer repeated is still one signer', async (t) => {
   const { believed } = node.authority
   const held = [...believed.held.values()].find(({ any }) => any.tag === 'release')
   t.is(held?.any.known.signers.length, 1)
-  // A second signature over the same bytes, different and valid: a signer can make as many as she
-  // likes, with a nonce of her own.
+  // A signer can produce many valid signatures over the same bytes by varying the nonce.
   const other = otherSignature(bare, 1)
   t.ok(verify(bare.canonical, decodeEntry(other)!.signature, keyOf(1)))
   t.unlike(other.bytes, once.bytes)
@@ -74,7 +74,7 @@ test('S2 one signer repeated is still one signer', async (t) => {
   t.is(node.authority.believed.releases[0]?.signers.length, 2)
 })
 
-test('S3 a key twice in a role, or under two labels, spoils the whole trust', async (t) => {
+test('S3 rejects a trust that lists a key twice in a role or under two labels', async (t) => {
   const node = await nodeOf(network)
   const good = makeTrust({ version: 2 })
   const twiceInRole = withMembers(good, [
@@ -91,7 +91,7 @@ test('S3 a key twice in a role, or under two labels, spoils the whole trust', as
   t.is(node.authority.believed.trust?.body.version, 1)
 })
 
-test('S4 a threshold of nothing, or out of reach, spoils the whole trust', async (t) => {
+test('S4 rejects a trust with a zero or unreachable threshold', async (t) => {
   const node = await nodeOf(network)
   for (const threshold of [0, 4, 1_000]) {
     const good = makeTrust({ version: 2 })
@@ -103,13 +103,13 @@ test('S4 a threshold of nothing, or out of reach, spoils the whole trust', async
   }
 })
 
-test('S5 a bad signature beside enough good ones is dropped and never spread', async (t) => {
+test('S5 drops an invalid signature from an otherwise valid statement', async (t) => {
   const good = [entryOf(bare, 1), entryOf(bare, 2)]
   const garbage = [
     { alg: 1, bytes: alloc(96).fill(7) },
     { alg: 1, bytes: alloc(0) },
     entryOf(bare, 77),
-    changed(entryOf(bare, 3), 80)
+    flipBit(entryOf(bare, 3), 80)
   ]
   for (const bad of garbage) {
     const node = await nodeOf(network)
@@ -118,7 +118,7 @@ test('S5 a bad signature beside enough good ones is dropped and never spread', a
   }
 })
 
-test('S6 a signer whom the current trust lacks counts for no permission', async (t) => {
+test('S6 a signer removed from the trust no longer counts', async (t) => {
   const node = await nodeOf(network)
   t.is(told(await node.take(release)), 'admitted')
   const roles = { release: { members: [2, 3], threshold: 2 } }
@@ -134,7 +134,7 @@ test('S6 a signer whom the current trust lacks counts for no permission', async 
       signers: ['p2']
     })
   }
-  t.is(told(await node.take(signed(bare, [3]))), 'admitted', 'the new ones sign the same statement')
+  t.is(told(await node.take(signed(bare, [3]))), 'admitted', 'a current signer restores it')
 })
 
 test('S7 a signature made for another type does not verify', async (t) => {
@@ -147,14 +147,14 @@ test('S7 a signature made for another type does not verify', async (t) => {
     signRevoke(id, makeRevoke(id, keyOf(50)), [])
   ]
   let pairs = 0
-  for (const one of all) {
+  for (const statement of all) {
     for (const other of all) {
-      if (one === other) continue
+      if (statement === other) continue
       const node = await nodeOf(network)
-      const canonical = encodeCanonical(id, other.type, one.body)
-      const entries = (one.type === 5 ? [4] : [1, 2]).map((n) => entryOf({ ...one, canonical }, n))
-      const verdict = await node.take({ ...one, entries })
-      t.is(told(verdict), 'refused BAD_SIGNATURE', `${one.type} signed as ${other.type}`)
+      const canonical = encodeCanonical(id, other.type, statement.body)
+      const entries = (statement.type === 5 ? [4] : [1, 2]).map((n) => entryOf({ ...statement, canonical }, n))
+      const verdict = await node.take({ ...statement, entries })
+      t.is(told(verdict), 'refused BAD_SIGNATURE', `${statement.type} signed as ${other.type}`)
       pairs++
     }
   }
@@ -175,29 +175,29 @@ test('S9 no prefix and no flipped bit of a statement is admitted', async (t) => 
   const signaturesAt = bytes.byteLength - 2 * 98
   const codes = new Map<string, number>()
   let node = await nodeOf(network)
-  const look = async (foreign: Bytes): Promise<void> => {
-    const word = told(await node.authority.intake(foreign, 'test'))
-    codes.set(word, (codes.get(word) ?? 0) + 1)
+  const submit = async (foreign: Bytes): Promise<void> => {
+    const outcome = told(await node.authority.intake(foreign, 'test'))
+    codes.set(outcome, (codes.get(outcome) ?? 0) + 1)
     if (node.authority.believed.releases.length > 0) t.fail('admitted a damaged statement')
   }
-  for (let size = 0; size < bytes.byteLength; size += 3) await look(bytes.subarray(0, size))
-  // The envelope and the head bit by bit; the rest by samples.
+  for (let size = 0; size < bytes.byteLength; size += 3) await submit(bytes.subarray(0, size))
+  // Flip every bit of the envelope and header, and sample the rest.
   for (let bit = 0; bit < bytes.byteLength * 8; bit += bit < 1_600 ? 1 : 7) {
     const flipped = copy(bytes)
     flipped[bit >> 3]! ^= 1 << (bit & 7)
-    // One good signature is left of two, and two such halves are a whole: so, a fresh node each.
+    // Use a fresh node: the intact signatures of two damaged copies would add up to a quorum.
     if (bit >> 3 >= signaturesAt) node = await nodeOf(network)
-    await look(flipped)
+    await submit(flipped)
   }
   t.comment([...codes].map(([code, count]) => `${code}: ${count}`).join(', '))
   const seen = ['refused NOT_CANONICAL', 'refused BAD_SIGNATURE', 'pending THRESHOLD_NOT_MET']
-  for (const word of seen) t.ok(codes.has(word), word)
-  for (const word of codes.keys()) t.absent(/admitted|improved|kept/.test(word), word)
+  for (const outcome of seen) t.ok(codes.has(outcome), outcome)
+  for (const outcome of codes.keys()) t.absent(/admitted|improved|kept/.test(outcome), outcome)
   const trailing = Uint8Array.from([...bytes, 0])
   t.is(told(await node.authority.intake(trailing, 'test')), 'refused NOT_CANONICAL')
 })
 
-test('S10 what a newer node understands is kept and spread, and not acted on here', async (t) => {
+test('S10 stores and forwards unsupported statements without acting on them', async (t) => {
   const node = await nodeOf(network)
   const soft = signRelease(
     network.id,
@@ -213,12 +213,12 @@ test('S10 what a newer node understands is kept and spread, and not acted on her
   t.ok(node.authority.read(idOfStatement(hard)), 'but spread')
   t.is(told(await node.take(ofType(200, [1, 2]))), 'admitted', 'a type to be ignored')
   t.is(told(await node.take(ofType(60, [1, 2]))), 'kept UNSUPPORTED', 'a critical type')
-  t.is(told(await node.take(ofType(61, [1]))), 'pending THRESHOLD_NOT_MET', 'k people, here too')
+  t.is(told(await node.take(ofType(61, [1]))), 'pending THRESHOLD_NOT_MET', 'needs a quorum')
   t.is(told(await node.take(ofType(201, [66]))), 'refused THRESHOLD_NOT_MET', 'strangers')
   t.is(node.authority.list().length, 5)
 })
 
-test('S11 signatures of an unknown algorithm count for nothing', async (t) => {
+test('S11 ignores signatures with an unknown algorithm', async (t) => {
   const unknown = [1, 2, 3].map((n): Entry => ({ ...entryOf(bare, n), alg: 2 }))
   const node = await nodeOf(network)
   t.is(told(await node.take({ ...bare, entries: unknown })), 'refused THRESHOLD_NOT_MET')
@@ -228,7 +228,7 @@ test('S11 signatures of an unknown algorithm count for nothing', async (t) => {
   t.is(told(await node.take({ ...bare, entries: enough })), 'admitted')
 })
 
-test('S12 a malleable signature never counts, a key off the curve spoils its trust', async (t) => {
+test('S12 rejects malleated signatures and trusts with invalid keys', async (t) => {
   const node = await nodeOf(network)
   const malleable = [1, 2].map((n) => plusOrder(entryOf(bare, n)))
   t.is(told(await node.take({ ...bare, entries: malleable })), 'refused BAD_SIGNATURE')
@@ -251,7 +251,7 @@ test('S12 a malleable signature never counts, a key off the curve spoils its tru
   }
 })
 
-test('S13 more signatures than could count are refused before one is tried', async (t) => {
+test('S13 rejects too many signatures before verifying any', async (t) => {
   const node = await nodeOf(network)
   const many = Array.from({ length: 7 }, (_, n) => entryOf(bare, 100 + n))
   t.is(told(await node.take({ ...bare, entries: many })), 'refused OVER_LIMIT')
@@ -264,18 +264,16 @@ test('S13 more signatures than could count are refused before one is tried', asy
   t.is(told(await node.authority.intake(longer, 'test')), 'refused OVER_LIMIT')
 })
 
-/** Another release role, with members as given; root and the rest stay. */
+/** Replaces the members of the release role. */
 function withMembers(trust: Trust, members: readonly { key: Bytes; label: string }[]): Trust {
-  const full = members.map((one) => ({ ...one, draw: null, organisation: null }))
+  const full = members.map((member) => ({ ...member, draw: null, organisation: null }))
   const roles = trust.roles.map((role) =>
     role.role === ROLE.release ? { ...role, members: full, threshold: 1 } : role
   )
   return { ...trust, roles }
 }
 
-/**
- * A trust as a forger writes it: the encoder refuses what breaks the rules, so they are patched.
- */
+/** Encodes and signs a trust, even an invalid one. */
 function rawTrust(trust: Trust): Bytes {
   const body = lenientTrust(trust)
   const canonical = encodeCanonical(network.id, 1, body)
@@ -283,21 +281,18 @@ function rawTrust(trust: Trust): Bytes {
   return wire(signed(statement, [1, 2]))
 }
 
-/**
- * Encodes a valid trust of the same shape, then overwrites threshold, keys and labels of role
- * `release` in place; sorted as the reader wants it.
- */
+/** Falls back to unchecked encoding if the real encoder rejects the trust. */
 function lenientTrust(trust: Trust): Bytes {
   try {
     return encodeTrust(trust)
   } catch (error) {
     if (!(error instanceof OtaError)) throw error
-    return forgedTrust(trust)
+    return encodeUnchecked(trust)
   }
 }
 
-/** Role by role, with no rule but the layout. */
-function forgedTrust(trust: Trust): Bytes {
+/** Writes the trust's binary layout without validation. */
+function encodeUnchecked(trust: Trust): Bytes {
   const parts: number[] = []
   const uint = (n: number): void => {
     if (n < 0xfd) parts.push(n)
@@ -340,7 +335,7 @@ function ofType(type: number, signers: readonly number[]): Statement {
   return signed({ network: network.id, type, body, canonical, entries: [] }, signers)
 }
 
-function changed(entry: Entry, at: number): Entry {
+function flipBit(entry: Entry, at: number): Entry {
   const bytes = copy(entry.bytes)
   bytes[at]! ^= 1
   return { ...entry, bytes }

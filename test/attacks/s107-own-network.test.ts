@@ -1,3 +1,4 @@
+/** Private networks (static peers or a private DHT) whose nodes have wrong clocks. */
 import test from 'brittle'
 import { HOUR } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -5,18 +6,18 @@ import { formatPeer } from '../../lib/gossip/door/address.ts'
 import { makeNetwork, makeNode, nowMs, pairOf, sameBelief, until, type Node } from '../net/world.ts'
 import { reservePort } from '../tools/ports.ts'
 
-/** The clocks of a fleet that lost its batteries: right, at 1970, in 2099. */
+/** A correct clock, one at 1970 and one at 2099. */
 const wrongClocks = [() => nowMs, () => 0, () => Date.UTC(2099, 0)]
 
 const clockOf = (number: number) => wrongClocks[number % wrongClocks.length]!
 
-test('S107 with static peers alone a clock at 1970 or 2099 misses nobody', async (t) => {
+test('S107 static peers sync with clocks at 1970 or 2099', async (t) => {
   const network = makeNetwork()
   const { first, second, era } = network
   const source = await makeNode(t, network, { knows: [first, era] })
   const nodes: Node[] = [source]
   for (const wallMs of wrongClocks.slice(1)) {
-    // A chain: what reaches the last has passed through the hands of all.
+    // Connect in a chain, so statements must pass through every node.
     nodes.push(await makeNode(t, network, { wallMs, peers: [nodes.at(-1)!.wire.address()!] }))
   }
   const last = nodes.at(-1)!
@@ -26,17 +27,17 @@ test('S107 with static peers alone a clock at 1970 or 2099 misses nobody', async
   t.is(last.authority.believed.trust?.body.version, 2)
   t.is(last.authority.believed.eras.length, 1)
   const pool = new Pool(last.authority.believed)
-  t.alike(pool.freshness(nowMs), { state: 'none' }, 'nobody waits for a beacon that nobody is')
+  t.alike(pool.freshness(nowMs), { state: 'none' }, 'no beacon is configured')
   t.is(pool.claim(nowMs), null)
 })
 
-test('S107 four rendezvous nodes are a DHT, and all meet on one topic by any clock', async (t) => {
+test('S107 four rendezvous nodes form a DHT regardless of their clocks', async (t) => {
   const network = makeNetwork()
   const ports = await Promise.all(Array.from({ length: 4 }, reservePort))
   const bootstrap = ports.map((port) => ({ host: '127.0.0.1', port }))
   const rendezvous: Node[] = []
   for (const [number, port] of ports.entries()) {
-    const others = bootstrap.filter((one) => one.port !== port)
+    const others = bootstrap.filter((peer) => peer.port !== port)
     const keyPair = pairOf(`rendezvous ${number}`)
     const options = { rendezvous: true, port, keyPair, bootstrap: others, wallMs: clockOf(number) }
     rendezvous.push(await makeNode(t, network, options))
@@ -50,10 +51,10 @@ test('S107 four rendezvous nodes are a DHT, and all meet on one topic by any clo
   t.absent(nodes.some(({ authority }) => authority.believed.trust === null))
   const { key } = pairOf('rendezvous 0')
   const listed = formatPeer({ host: '127.0.0.1', port: ports[0]!, key })
-  t.is(rendezvous[0]!.wire.address(), listed, 'an address to write down')
+  t.is(rendezvous[0]!.wire.address(), listed, 'the address is predictable')
 })
 
-test('S107 a clock far off is seen against five peers and holds nothing up', async (t) => {
+test('S107 clock skew is measured against five peers and does not block sync', async (t) => {
   const network = makeNetwork()
   const peers: string[] = []
   for (let number = 0; number < 5; number++) {
@@ -62,7 +63,7 @@ test('S107 a clock far off is seen against five peers and holds nothing up', asy
   }
   const late = await makeNode(t, network, { peers, wallMs: () => nowMs - 3 * HOUR })
   await until('a median', () => late.wire.clockSkewMs() !== null)
-  // the wall clocks of this test stand still, while the time since a peer spoke does not
+  // Allow a margin: the wall clocks are frozen, but elapsed time is real.
   const skewMs = late.wire.clockSkewMs() ?? 0
   t.ok(Math.abs(skewMs - 3 * HOUR) < HOUR, `${skewMs} ms`)
   await until('trust', () => late.authority.believed.trust !== null)

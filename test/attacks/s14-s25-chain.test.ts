@@ -1,3 +1,4 @@
+/** Attacks on the trust chain: rotation, forks, epochs and checkpoints. */
 import test from 'brittle'
 import { copy, equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -25,14 +26,14 @@ import {
   type TrustSpec
 } from '../tools/people.ts'
 
-// Root and release are any two of persons 1, 2, 3 unless a trust says otherwise.
+// By default the root and release roles need two of signers 1 to 3.
 const network = foundNetwork()
 
-function trustOf(version: number, people: readonly number[], spec: TrustSpec = {}): Trust {
+function trustOf(version: number, signers: readonly number[], spec: TrustSpec = {}): Trust {
   const roles = {
-    root: { members: people, threshold: 2 },
-    release: { members: people, threshold: 2 },
-    brake: { members: people, threshold: 1 }
+    root: { members: signers, threshold: 2 },
+    release: { members: signers, threshold: 2 },
+    brake: { members: signers, threshold: 1 }
   }
   return makeTrust({ version, ...spec, roles: { ...roles, ...spec.roles } })
 }
@@ -59,20 +60,20 @@ test('S14 a trust signed by the old or the new roots alone is not followed', asy
   t.is(versionOf(node), 2)
 })
 
-test('S15 all keys rotate over a trust between; the last one alone waits for it', async (t) => {
+test('S15 a full key rotation waits for the intermediate trust', async (t) => {
   const second = signTrust(network.id, trustOf(2, [1, 2, 11, 12]), [1, 2])
   const third = signTrust(network.id, trustOf(3, [11, 12, 13]), [11, 12])
   const node = await nodeOf(network)
   t.is(told(await node.take(third)), 'refused TRUST_GAP')
   t.is(versionOf(node), 1)
   t.is(told(await node.take(second)), 'admitted')
-  t.is(versionOf(node), 3, 'and the third follows, though its carrier brought it once')
+  t.is(versionOf(node), 3, 'the deferred third trust is applied')
   const inOrder = await nodeOf(network)
   await inOrder.take(second, third)
   t.is(versionOf(inOrder), 3)
 })
 
-test('S16 versions between may be missing where the old roots signed; else no jump', async (t) => {
+test('S16 versions can be skipped only if the old roots signed', async (t) => {
   const node = await nodeOf(network)
   const jump = signTrust(network.id, trustOf(7, [2, 3, 14]), [2, 3])
   t.is(told(await node.take(jump)), 'admitted', 'from 1 to 7 at once')
@@ -96,7 +97,7 @@ test('S16 versions between may be missing where the old roots signed; else no ju
   t.is(versionOf(node), 9)
 })
 
-test('S17 two valid successors stop installs until a trust meets both branches', async (t) => {
+test('S17 a trust fork lasts until a later trust satisfies both branches', async (t) => {
   const left = signTrust(network.id, trustOf(2, [1, 2, 3]), [1, 2])
   const right = signTrust(network.id, trustOf(2, [1, 2, 3], { feeds: [] }), [1, 3])
   const node = await nodeOf(network)
@@ -106,18 +107,18 @@ test('S17 two valid successors stop installs until a trust meets both branches',
   t.ok(equal(node.authority.believed.trust!.id, idOfStatement(left)), 'the adopted one stays')
   t.ok(node.authority.read(idOfStatement(right)), 'both are spread as proof')
   t.ok(node.events.some(({ facts }) => facts['code'] === 'TRUST_FORK'))
-  const again = await node.restart()
-  t.ok(equal(again.authority.believed.trust!.id, idOfStatement(left)), 'also after a restart')
-  t.is(again.authority.believed.fork.length, 2)
+  const restarted = await node.restart()
+  t.ok(equal(restarted.authority.believed.trust!.id, idOfStatement(left)), 'also after a restart')
+  t.is(restarted.authority.believed.fork.length, 2)
 
   const mirrored = await nodeOf(network)
   await mirrored.take(right, left)
   t.ok(equal(mirrored.authority.believed.trust!.id, idOfStatement(right)))
   const healing = signTrust(network.id, trustOf(3, [1, 2, 3]), [2, 3])
-  for (const one of [node, again, mirrored]) {
-    t.is(told(await one.take(healing)), 'admitted')
-    t.is(one.authority.believed.fork.length, 0)
-    t.ok(equal(one.authority.believed.trust!.id, idOfStatement(healing)), 'everywhere')
+  for (const peer of [node, restarted, mirrored]) {
+    t.is(told(await peer.take(healing)), 'admitted')
+    t.is(peer.authority.believed.fork.length, 0)
+    t.ok(equal(peer.authority.believed.trust!.id, idOfStatement(healing)), 'everywhere')
   }
 
   const late = await bareNode(network)
@@ -130,7 +131,7 @@ test('S17 two valid successors stop installs until a trust meets both branches',
   t.is(late.authority.believed.fork.length, 0)
 })
 
-test('S17 keys retired since then cannot fork a node that stands on a later trust', async (t) => {
+test('S17 retired keys cannot fork a node that has a later trust', async (t) => {
   const node = await nodeOf(network)
   await node.take(
     signTrust(network.id, trustOf(2, [3, 11, 12]), [2, 3, 11]),
@@ -173,14 +174,14 @@ test('S20 a long chain is skipped over, or walked in bounded steps', async (t) =
   t.is(restarted.authority.believed.trusts.length, 61, 'history is kept')
 })
 
-test('S21 S22 an expired trust is walked through; only the last one is judged', async (t) => {
+test('S21 S22 only the expiry of the latest trust matters', async (t) => {
   const second = trustOf(2, [1, 2, 3], { expiresMs: testNowMs - 1 })
   const third = trustOf(3, [1, 2, 3])
   const node = await nodeOf(network)
   await node.take(signTrust(network.id, second, [1, 2]))
   t.ok(expired(node.authority.believed, testNowMs))
   const release = signRelease(network.id, makeRelease(network.id))
-  t.is(told(await node.take(release)), 'admitted TRUST_EXPIRED', 'believed, not to be installed')
+  t.is(told(await node.take(release)), 'admitted TRUST_EXPIRED', 'admitted but not installable')
   await node.take(signTrust(network.id, third, [1, 2]))
   t.absent(expired(node.authority.believed, testNowMs))
 })
@@ -191,7 +192,7 @@ test('S23 a raised epoch beats any number that stolen keys could sign', async (t
   await node.take(stolen)
   t.is(node.authority.believed.releases.length, 1)
   await node.take(signTrust(network.id, trustOf(2, [1, 2, 3], { epoch: 2 }), [1, 2]))
-  t.is(node.authority.believed.releases.length, 0, 'what lies below is over')
+  t.is(node.authority.believed.releases.length, 0, 'earlier epochs are invalidated')
   const next = makeRelease(network.id, { epoch: 2, seq: 5 })
   t.is(told(await node.take(signRelease(network.id, next))), 'admitted')
   t.alike(node.authority.height('stable'), { epoch: 2, seq: 5 })
@@ -205,7 +206,7 @@ test('S24 numbers above their range are refused at decode', async (t) => {
   const huge = [0xff, 0, 0, 0, 0, 0, 0, 0x20, 0]
   const body = Uint8Array.from([...good.subarray(0, at), ...huge, ...good.subarray(at + 5)])
   t.is(told(await node.authority.intake(raw(2, body), 'test')), 'refused NOT_CANONICAL', 'epoch')
-  // A seq has four bytes and no room for more: a fifth shifts everything behind it.
+  // `seq` is fixed at four bytes, so a fifth shifts all later fields.
   const shifted = Uint8Array.from([
     ...good.subarray(0, at + 5),
     0,
@@ -222,7 +223,7 @@ test('S24 numbers above their range are refused at decode', async (t) => {
   t.is(told(await node.authority.intake(raw(3, issued), 'test')), 'refused NOT_CANONICAL', 'time')
 })
 
-test('S25 a foreign first trust is dropped, a damaged one ends the start', async (t) => {
+test('S25 rejects the wrong initial trust and fails to start with a corrupt one', async (t) => {
   const other = foundNetwork({ name: 'elsewhere' })
   const node = await bareNode(network)
   t.is(told(await node.take(other.first)), 'refused BOOTSTRAP_MISMATCH', 'from a peer')
@@ -242,12 +243,12 @@ test('S25 a foreign first trust is dropped, a damaged one ends the start', async
   await refusesToStart(t, bareNode(other, { disk: node.disk.fork() }), 'another network configured')
   const without = node.disk.fork()
   await without.remove(file)
-  const again = await bareNode(network, { disk: without })
-  t.is(again.authority.believed.trust, null, 'none at all is no fault: it is asked of peers')
-  t.alike(again.authority.wants([{ type: 1, id: network.id, a: 1, b: 0, sigs: 4 }]), [network.id])
+  const restarted = await bareNode(network, { disk: without })
+  t.is(restarted.authority.believed.trust, null, 'a missing trust is requested from peers')
+  t.alike(restarted.authority.wants([{ type: 1, id: network.id, a: 1, b: 0, sigs: 4 }]), [network.id])
 })
 
-test('S93 a node never goes below or beside the checkpoint it was given', async (t) => {
+test('S93 rejects trusts that precede or conflict with the checkpoint', async (t) => {
   const second = signTrust(network.id, trustOf(2, [1, 2, 3]), [1, 2])
   const forged = signTrust(network.id, trustOf(2, [1, 2, 3], { feeds: [] }), [1, 2])
   const third = signTrust(network.id, trustOf(3, [1, 2, 3]), [1, 2])
@@ -279,7 +280,7 @@ test('S93 a node never goes below or beside the checkpoint it was given', async 
   )
 })
 
-test('S93 a checkpoint is reached though old keys forged the way to it', async (t) => {
+test('S93 reaches the checkpoint despite a forged intermediate trust', async (t) => {
   const second = signTrust(network.id, trustOf(2, [2, 3, 11]), [2, 3])
   const third = signTrust(network.id, trustOf(3, [11, 12, 13]), [11, 12, 2])
   const forged = signTrust(network.id, trustOf(2, [1, 3, 50]), [1, 3])
@@ -290,7 +291,7 @@ test('S93 a checkpoint is reached though old keys forged the way to it', async (
   t.is(node.authority.believed.fork.length, 0)
 })
 
-test('S94 the first trust proves every key it lists, and carries no network id', async (t) => {
+test('S94 the first trust must be signed by all its keys and have no network id', async (t) => {
   const node = await bareNode(network)
   const bare = { ...network.first, entries: [] }
   t.is(
@@ -306,7 +307,7 @@ test('S94 the first trust proves every key it lists, and carries no network id',
   t.is(told(await node.take(signed(bare, [4, 3, 2, 1]))), 'admitted', 'in any order')
 })
 
-test('S96 a release waits for the trust it names, and an epoch ends what lies below', async (t) => {
+test('S96 a release waits for its trust, and earlier epochs are rejected', async (t) => {
   const second = signTrust(network.id, trustOf(2, [1, 2, 11], { epoch: 2 }), [1, 2])
   const secondId = idOfStatement(second)
   const head = headUnder(2, secondId)
@@ -339,13 +340,13 @@ test('S96 numbering goes on across a routine rotation', async (t) => {
 async function refusesToStart(
   t: { is(a: unknown, b: unknown, message?: string): void; ok(a: unknown, m?: string): void },
   start: Promise<TestNode>,
-  why: string
+  label: string
 ): Promise<void> {
   const error: unknown = await start.then(
     () => null,
     (reason: unknown) => reason
   )
-  t.ok(isOtaError(error, 'BOOTSTRAP_MISMATCH'), why)
+  t.ok(isOtaError(error, 'BOOTSTRAP_MISMATCH'), label)
   if (isOtaError(error)) t.ok(error.hint?.includes('home/statements'), 'the hint names the place')
 }
 
@@ -355,6 +356,6 @@ function raw(type: number, body: Bytes): Bytes {
   return wire({ ...bare, entries: [entryOf(bare, 1), entryOf(bare, 2)] })
 }
 
-function idsOf(some: readonly (Statement | { readonly id: Bytes })[]): readonly string[] {
-  return some.map((one) => toHex('id' in one ? one.id : idOfStatement(one))).toSorted()
+function idsOf(items: readonly (Statement | { readonly id: Bytes })[]): readonly string[] {
+  return items.map((item) => toHex('id' in item ? item.id : idOfStatement(item))).toSorted()
 }

@@ -1,3 +1,4 @@
+/** Store behaviour with forked, junk-filled, incomplete and dead feeds. */
 import test, { type TestContext } from 'brittle'
 import { feedKey } from '../../lib/feed/cores.ts'
 import type { FeedAlarm } from '../../lib/feed/reader.ts'
@@ -26,7 +27,9 @@ async function reader(t: TestContext, folder: string, useful = true): Promise<Re
   return { ...opened, texts, alarms }
 }
 
-/** Lines of hypercore that reach `console.log`; brittle prints by it as well. */
+/**
+ * Captures hypercore's `console.log` lines. Output is passed through because brittle uses it too.
+ */
 function watchStdout(t: TestContext): string[] {
   /* oxlint-disable no-console -- hypercore's own printing is what this looks at */
   const lines: string[] = []
@@ -51,12 +54,12 @@ function connect(t: TestContext, a: Rogue | Reader, b: Reader): ReturnType<typeo
   return link(t, a, b)
 }
 
-/** The feed is shut, the proof is kept, and a restart does not open it again. */
-async function staysShut(t: TestContext, one: Reader, state: 'forked' | 'junk'): Promise<void> {
-  t.is(one.store.feeds()[0]?.state, state)
-  t.ok((await one.store.proofAgainst(feed))!.length > 2)
-  await one.store.close()
-  const again = await openStore(t, one.folder)
+/** Asserts that the feed is blocked, with proof, and stays blocked after a restart. */
+async function assertBlocked(t: TestContext, node: Reader, state: 'forked' | 'junk'): Promise<void> {
+  t.is(node.store.feeds()[0]?.state, state)
+  t.ok((await node.store.proofAgainst(feed))!.length > 2)
+  await node.store.close()
+  const again = await openStore(t, node.folder)
   const alarms: FeedAlarm[] = []
   again.store.onAlarm((alarm) => alarms.push(alarm))
   await again.store.openFeeds([feed])
@@ -70,10 +73,10 @@ async function staysShut(t: TestContext, one: Reader, state: 'forked' | 'junk'):
   )
 }
 
-test('S26 a feed its owner cut back is dropped for good; what it brought stays', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
-  const node = await reader(t, `${top}/node`)
+test('S26 a truncated feed is blocked permanently; earlier blocks are kept', async (t) => {
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
+  const node = await reader(t, `${dir}/node`)
   const wire = connect(t, owner, node)
   await owner.core.append([fromText('one'), fromText('release')])
   await until(() => node.texts.length === 2)
@@ -86,14 +89,14 @@ test('S26 a feed its owner cut back is dropped for good; what it brought stays',
   t.is(node.alarms[0]?.code, 'FEED_FORK')
   t.alike(node.texts, ['one', 'release'], 'the new branch was never read')
   await wire.cut()
-  await staysShut(t, node, 'forked')
+  await assertBlocked(t, node, 'forked')
 })
 
-test('S29 two signed branches end the feed, not the node; stdout stays clean', async (t) => {
-  const top = await t.tmp()
-  const [a, b] = [await rogue(t, `${top}/a`), await rogue(t, `${top}/b`)]
+test('S29 a fork blocks only that feed and prints nothing to stdout', async (t) => {
+  const dir = await t.tmp()
+  const [a, b] = [await rogue(t, `${dir}/a`), await rogue(t, `${dir}/b`)]
   const printed = watchStdout(t)
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   connect(t, a, node)
   await a.core.append([fromText('one'), fromText('two'), fromText('three')])
   await until(() => node.texts.length === 3)
@@ -107,53 +110,53 @@ test('S29 two signed branches end the feed, not the node; stdout stays clean', a
     node.log.some(({ event }) => event === 'hypercore'),
     'it is a log event'
   )
-  const other = await openStore(t, `${top}/other`)
+  const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(fromText('by another feed'))
   link(t, other, node)
   await node.store.openFeeds([feed, own.key])
   await until(() => node.texts.includes('by another feed'))
-  await staysShut(t, node, 'forked')
+  await assertBlocked(t, node, 'forked')
 })
 
 test('S27 a feed of junk is ignored after 4,096 blocks without a useful one', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   const junk = Array.from({ length: feedJunkBlocksMax + 500 }, (_, i) => fromText(`junk ${i}`))
   await owner.core.append(junk)
-  const node = await reader(t, `${top}/node`, false)
+  const node = await reader(t, `${dir}/node`, false)
   const wire = connect(t, owner, node)
   await until(() => node.alarms.length === 1)
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
   t.is(node.texts.length, feedJunkBlocksMax)
   await wire.cut()
-  await staysShut(t, node, 'junk')
+  await assertBlocked(t, node, 'junk')
 })
 
 test('S28 a block above 64 KiB is not handed on, and the feed is ignored', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append([fromText('one'), new Uint8Array(15 * MIB), fromText('after')])
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   const wire = connect(t, owner, node)
   await until(() => node.alarms.length === 1)
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
   t.is(node.texts[0], 'one')
   t.absent(node.texts.some((text) => text.startsWith('\u0000')))
   await wire.cut()
-  await staysShut(t, node, 'junk')
+  await assertBlocked(t, node, 'junk')
 })
 
-test('S30 a withheld block hides nothing behind it, and comes from who has it', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
-  const other = await reader(t, `${top}/other`)
+test('S30 a withheld block is skipped and later fetched from another peer', async (t) => {
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
+  const other = await reader(t, `${dir}/other`)
   const wire = connect(t, owner, other)
   await owner.core.append([fromText('one'), fromText('withheld'), fromText('three')])
   await until(() => other.texts.length === 3)
   await wire.cut()
   await owner.core.clear(1, 2)
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   connect(t, owner, node)
   await until(() => node.texts.length === 2)
   t.alike(node.texts, ['one', 'three'])
@@ -163,12 +166,12 @@ test('S30 a withheld block hides nothing behind it, and comes from who has it', 
   t.alike(node.texts.toSorted(), ['four', 'one', 'three', 'withheld'])
 })
 
-test('S35 a dead feed beside a live one holds nothing up', async (t) => {
-  const top = await t.tmp()
-  const live = await openStore(t, `${top}/live`)
+test('S35 a dead feed does not block a live one', async (t) => {
+  const dir = await t.tmp()
+  const live = await openStore(t, `${dir}/live`)
   const own = await live.store.ownFeed(signer(2))
   await own.append(fromText('alive'))
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed, own.key])
   link(t, live, node)
   await until(() => node.texts.length === 1)

@@ -1,3 +1,4 @@
+/** Statement delivery over feeds and gossip together when feeds fail. */
 import test, { type TestContext } from 'brittle'
 import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { feedJunkBlocksMax } from '../../lib/base/limits.ts'
@@ -19,22 +20,22 @@ import {
 import { until, type NodeOptions } from '../net/world.ts'
 import { person, testNowMs } from '../tools/people.ts'
 
-/** A node with wire and store, joined as a daemon joins them. */
-interface MailNode extends ActNode {
+/** A node with gossip and a store, connected as in the daemon. */
+interface FeedNode extends ActNode {
   readonly store: Store
-  /** What came by feeds. */
+  /** Blocks received from feeds. */
   readonly blocks: readonly Bytes[]
   readonly alarms: readonly FeedAlarm[]
 }
 
 const feeds: readonly Bytes[] = [1, 2, 3, 4].map((number) => feedKey(signer(number).key))
-const [doubled] = feeds as [Bytes, Bytes, Bytes, Bytes]
+const [forkedFeed] = feeds as [Bytes, Bytes, Bytes, Bytes]
 
-async function mailNode(
+async function feedNode(
   t: TestContext,
   network: ActNetwork,
   { folder, ...options }: NodeOptions & { readonly folder: string }
-): Promise<MailNode> {
+): Promise<FeedNode> {
   const node = await actNode(t, network, options)
   const { authority, pool, wire } = node
   const { store } = await openStore(t, folder, { stallMs: 500 })
@@ -61,27 +62,27 @@ const knows = ({ authority }: ActNode, id: Bytes): boolean => authority.believed
 const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
   refusals(authority.believed, release).paused.length > 0
 
-const asStore = (one: { readonly store: object }): TestStore => one as TestStore
+const asStore = (owner: { readonly store: object }): TestStore => owner as TestStore
 
 test('S29 a fresh node that meets both branches still gets every statement', async (t) => {
-  const top = await t.tmp()
-  const network = actNetwork([5], { feeds: [doubled] })
+  const dir = await t.tmp()
+  const network = actNetwork([5], { feeds: [forkedFeed] })
   const { first, release, pause } = network.statements
-  const second = secondTrust(network, { feeds: [doubled] })
-  const [a, b] = [await rogue(t, `${top}/a`), await rogue(t, `${top}/b`)]
+  const second = secondTrust(network, { feeds: [forkedFeed] })
+  const [a, b] = [await rogue(t, `${dir}/a`), await rogue(t, `${dir}/b`)]
   await a.core.append([first, release])
   await b.core.append([first, fromText('of no use'), pause, second])
 
-  const one = await mailNode(t, network, { folder: `${top}/1`, knows: [first] })
+  const one = await feedNode(t, network, { folder: `${dir}/1`, knows: [first] })
   link(t, asStore(a), one)
   await until('one branch', () => knows(one, network.release))
-  const two = await mailNode(t, network, { folder: `${top}/2`, knows: [first] })
+  const two = await feedNode(t, network, { folder: `${dir}/2`, knows: [first] })
   link(t, asStore(b), two)
   await until('the other', () => two.authority.believed.trust?.body.version === 2)
   t.alike([paused(one, network), knows(two, network.release)], [false, false])
 
   const peers = [one, two].map(({ wire }) => wire.address()!)
-  const fresh = await mailNode(t, network, { folder: `${top}/3`, peers })
+  const fresh = await feedNode(t, network, { folder: `${dir}/3`, peers })
   link(t, asStore(a), fresh)
   link(t, asStore(b), fresh)
   await until('all of it', () =>
@@ -94,22 +95,22 @@ test('S29 a fresh node that meets both branches still gets every statement', asy
   )
   await until('the fork is seen where both branches meet', () => fresh.alarms.length > 0)
   t.is(fresh.alarms[0]?.code, 'FEED_FORK')
-  t.ok(fresh.alarms[0]!.text.includes(toName(doubled)), 'and the feed is named')
+  t.ok(fresh.alarms[0]!.text.includes(toName(forkedFeed)), 'and the feed is named')
   t.is(fresh.store.feeds()[0]?.state, 'forked')
 })
 
-test('S35 all feeds dead or forked, the publisher gone: a control reaches all', async (t) => {
-  const top = await t.tmp()
+test('S35 a control reaches all nodes without any working feed', async (t) => {
+  const dir = await t.tmp()
   const network = actNetwork([5], { feeds })
   const { first, release, pause } = network.statements
-  const nodes: MailNode[] = []
+  const nodes: FeedNode[] = []
   for (const number of [0, 1, 2]) {
     const before = nodes.at(-1)?.wire.address()
     const peers = before ? [before] : []
-    nodes.push(await mailNode(t, network, { folder: `${top}/${number}`, knows: [first], peers }))
+    nodes.push(await feedNode(t, network, { folder: `${dir}/${number}`, knows: [first], peers }))
   }
-  const [head, , last] = nodes as [MailNode, MailNode, MailNode]
-  const owner = await rogue(t, `${top}/owner`)
+  const [head, , last] = nodes as [FeedNode, FeedNode, FeedNode]
+  const owner = await rogue(t, `${dir}/owner`)
   link(t, asStore(owner), head)
   await owner.core.append([first, release])
   await until('the release, from the feed on', () =>
@@ -139,15 +140,15 @@ test('S35 all feeds dead or forked, the publisher gone: a control reaches all', 
   )
 })
 
-test('S26 S35 a new trust opens another feed and lets go of the forked one', async (t) => {
-  const top = await t.tmp()
-  const network = actNetwork([5], { feeds: [doubled] })
+test('S26 S35 a new trust replaces a forked feed', async (t) => {
+  const dir = await t.tmp()
+  const network = actNetwork([5], { feeds: [forkedFeed] })
   const { first, release } = network.statements
-  const owner = await rogue(t, `${top}/owner`)
+  const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append([first, fromText('one')])
-  const node = await mailNode(t, network, { folder: `${top}/node`, knows: [first] })
+  const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first] })
   link(t, asStore(owner), node)
-  // a block that is cut back while it is asked for costs the connection
+  // Wait first: truncating a block with a request in flight drops the connection.
   await until('read', () => node.blocks.length === 2)
   await owner.core.truncate(1)
   await owner.core.append([fromText('hidden'), fromText('more')])
@@ -155,7 +156,7 @@ test('S26 S35 a new trust opens another feed and lets go of the forked one', asy
     node.store.lookForForks()
     return node.alarms.length === 1
   })
-  const other = await openStore(t, `${top}/other`)
+  const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(release)
   link(t, other, node)
@@ -168,15 +169,15 @@ test('S26 S35 a new trust opens another feed and lets go of the forked one', asy
   t.is(node.alarms.length, 1)
 })
 
-test('attestations in a feed are of use and count', async (t) => {
-  const top = await t.tmp()
-  const network = actNetwork([5], { feeds: [doubled] })
+test('attestations from a feed are counted', async (t) => {
+  const dir = await t.tmp()
+  const network = actNetwork([5], { feeds: [forkedFeed] })
   const { first, release } = network.statements
-  const writer = await openStore(t, `${top}/writer`)
+  const writer = await openStore(t, `${dir}/writer`)
   const own = await writer.store.ownFeed(signer(1))
   await own.append(release)
   await own.append(attestBy(network, person(8)))
-  const node = await mailNode(t, network, { folder: `${top}/node`, knows: [first] })
+  const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first] })
   link(t, writer, node)
   await until('an organisation has built it', () => {
     const seen = node.pool.attestations(toHex(network.release), 0, testNowMs)
@@ -185,10 +186,10 @@ test('attestations in a feed are of use and count', async (t) => {
   t.alike(node.alarms, [])
 })
 
-test('S27 blocks that only begin like an attestation are junk like any other', async (t) => {
-  const top = await t.tmp()
-  const network = actNetwork([5], { feeds: [doubled] })
-  const owner = await rogue(t, `${top}/owner`)
+test('S27 forged attestations count as junk', async (t) => {
+  const dir = await t.tmp()
+  const network = actNetwork([5], { feeds: [forkedFeed] })
+  const owner = await rogue(t, `${dir}/owner`)
   const forged = attestBy(network, person(8))
   const blocks = Array.from({ length: feedJunkBlocksMax }, (_, index) => {
     const block = Uint8Array.from(forged)
@@ -197,7 +198,7 @@ test('S27 blocks that only begin like an attestation are junk like any other', a
   })
   await owner.core.append(blocks)
   const { first, release } = network.statements
-  const node = await mailNode(t, network, { folder: `${top}/node`, knows: [first, release] })
+  const node = await feedNode(t, network, { folder: `${dir}/node`, knows: [first, release] })
   link(t, asStore(owner), node)
   await until('dropped', () => node.alarms.length === 1)
   t.is(node.alarms[0]?.code, 'FEED_JUNK')

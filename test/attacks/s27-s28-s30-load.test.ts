@@ -1,3 +1,4 @@
+/** Memory and bandwidth limits when reading hostile feeds. */
 import { setFlagsFromString } from 'node:v8'
 import { runInNewContext } from 'node:vm'
 import test, { type TestContext } from 'brittle'
@@ -12,10 +13,10 @@ import { link, openStore, signer, until, type TestStore } from '../feed/stores.t
 const feed: Bytes = feedKey(signer(1).key)
 
 setFlagsFromString('--expose-gc')
-// Cast: what the flag above puts there.
+// `--expose-gc` defines `gc` in new contexts.
 const collect = runInNewContext('gc') as () => void
 
-/** Memory that is in use and not only not given back yet, in bytes. */
+/** Bytes in use after garbage collection. */
 function inUse(): number {
   collect()
   const { heapUsed, external } = process.memoryUsage()
@@ -40,31 +41,31 @@ const batch = (count: number): Bytes[] =>
 const junk = (count: number): Bytes[] =>
   Array.from({ length: count }, (_, index) => fromText(`junk ${index}`))
 
-const asStore = (one: { readonly store: object }): TestStore => one as TestStore
+const asStore = (owner: { readonly store: object }): TestStore => owner as TestStore
 
 test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   for (let count = 0; count < feedJunkBlocksMax + 128; count += 128) {
     await owner.core.append(batch(128))
   }
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed])
   const wire = link(t, asStore(owner), node)
   await until(() => node.read.blocks >= 128)
   const before = inUse()
-  let most = 0
+  let peak = 0
   for (let mark = 1_024; mark <= feedJunkBlocksMax; mark += 1_024) {
     await until(() => node.read.blocks >= mark)
-    most = Math.max(most, inUse() - before)
+    peak = Math.max(peak, inUse() - before)
   }
   await until(() => node.alarms.length === 1)
-  t.ok(most < 8 * MIB, `${Math.round(most / KIB)} KiB more for 16 MiB of junk`)
+  t.ok(peak < 8 * MIB, `${Math.round(peak / KIB)} KiB more for 16 MiB of junk`)
   t.is(node.read.blocks, feedJunkBlocksMax, 'not one more is looked at')
   await until(() => owner.core.peers.length === 0)
   const bytes = wire.bytes.value
   await owner.core.append(batch(256))
-  const other = await openStore(t, `${top}/other`)
+  const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(fromText('good'))
   link(t, other, node)
@@ -73,12 +74,12 @@ test('S27 junk leaves memory flat, and a dropped feed costs no more bytes', asyn
   t.ok(wire.bytes.value - bytes < 16 * KIB, `${wire.bytes.value - bytes} bytes for another MiB`)
 })
 
-test('S27 one useful block in 4,096 keeps a feed: the count begins anew', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+test('S27 a useful block resets the junk count', async (t) => {
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append([...junk(100), fromText('good')])
   await owner.core.append(junk(feedJunkBlocksMax - 1))
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed])
   link(t, asStore(owner), node)
   await until(() => node.read.blocks === feedJunkBlocksMax + 100)
@@ -88,11 +89,11 @@ test('S27 one useful block in 4,096 keeps a feed: the count begins anew', async 
   t.is(node.alarms[0]?.code, 'FEED_JUNK')
 })
 
-test('S28 the largest block there is costs a reader its size once, and is not kept', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+test('S28 a maximum-size block is not retained in memory', async (t) => {
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append(new Uint8Array(15 * MIB))
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed])
   const before = inUse()
   const rssBefore = process.memoryUsage().rss
@@ -106,15 +107,15 @@ test('S28 the largest block there is costs a reader its size once, and is not ke
   t.pass('nothing of it stays in memory')
 })
 
-test('S30 nobody waits for a feed that withholds its blocks, nor does the end', async (t) => {
-  const top = await t.tmp()
-  const owner = await rogue(t, `${top}/owner`)
+test('S30 withheld blocks delay neither other feeds nor shutdown', async (t) => {
+  const dir = await t.tmp()
+  const owner = await rogue(t, `${dir}/owner`)
   await owner.core.append([fromText('good 0'), fromText('good 1'), fromText('good 2')])
   await owner.core.clear(0, 2)
-  const other = await openStore(t, `${top}/other`)
+  const other = await openStore(t, `${dir}/other`)
   const own = await other.store.ownFeed(signer(2))
   await own.append(fromText('good elsewhere'))
-  const node = await reader(t, `${top}/node`)
+  const node = await reader(t, `${dir}/node`)
   await node.store.openFeeds([feed, own.key])
   link(t, asStore(owner), node)
   link(t, other, node)
@@ -123,5 +124,5 @@ test('S30 nobody waits for a feed that withholds its blocks, nor does the end', 
   await until(() => node.read.blocks === 2)
   t.alike(node.alarms, [], 'two holes passed over, the third block read')
   await node.store.close()
-  t.pass('and the end waits for no block either')
+  t.pass('close does not wait for blocks')
 })

@@ -1,3 +1,4 @@
+/** Tampered, oversized and malicious artifacts. */
 import test from 'brittle'
 import { execFile } from 'node:child_process'
 import { chmod, mkdir, readdir } from 'node:fs/promises'
@@ -25,10 +26,10 @@ import {
   type Packed
 } from '../artifact/trees.ts'
 
-type Line = readonly [type: number, path: string, body?: string]
+type ManifestEntry = readonly [type: number, path: string, body?: string]
 
-/** A tree core as a hostile publisher would sign it: any list of entries, in any order. */
-async function forge(lines: readonly Line[]): Promise<Packed> {
+/** Builds a tree core from arbitrary entries, without validation. */
+async function forge(lines: readonly ManifestEntry[]): Promise<Packed> {
   const out = new ByteWriter().bytes(fromText('OTAM')).u8(1).u8(1).varint(lines.length)
   const bodies = new Map<string, Bytes>()
   let bytes = 0
@@ -60,17 +61,17 @@ async function forge(lines: readonly Line[]): Promise<Packed> {
   return { pack, artifact: artifactOf(pack), blocks, readBlock: async (i) => blocks[i]! }
 }
 
-/** Unpacks into a folder that must not exist afterwards; the code of the refusal. */
-async function refusal(
+/** Unpacks and returns the error code, or null. A failure must leave no files behind. */
+async function unpackError(
   packed: Packed,
-  top: string,
+  dir: string,
   changed: Partial<Artifact> = {},
   on: Disk = disk
 ): Promise<string | null> {
   const { readBlock } = packed
   const artifact = { ...packed.artifact, ...changed }
-  const code = await codeOf(unpackTree(on, { artifact, readBlock, into: `${top}/into`, reuse: [] }))
-  if (code !== null && (await readdir(top)).includes('into'))
+  const code = await codeOf(unpackTree(on, { artifact, readBlock, into: `${dir}/into`, reuse: [] }))
+  if (code !== null && (await readdir(dir)).includes('into'))
     return `${code}, and left files behind`
   return code
 }
@@ -84,26 +85,26 @@ const readOnly: Disk = {
 }
 
 test('S31 a tree core whose blocks are not those of the signed tree is refused', async (t) => {
-  const top = await t.tmp()
+  const dir = await t.tmp()
   const spec = { a: noise(200 * KIB, 1), b: noise(40 * KIB, 2), c: prose(90 * KIB, 3) }
-  const packed = await packFolder(await writeTree(`${top}/from`, spec))
+  const packed = await packFolder(await writeTree(`${dir}/from`, spec))
   for (let at = 1; at < packed.blocks.length; at += 1) {
     const readBlock = async (index: number): Promise<Bytes> =>
       index === at ? Uint8Array.from(packed.blocks[index]!).fill(0x0b, 5) : packed.blocks[index]!
-    const code = await refusal({ ...packed, readBlock }, top)
+    const code = await unpackError({ ...packed, readBlock }, dir)
     t.ok(code === 'HASH_MISMATCH' || code === 'LENGTH_EXCEEDED', `block ${at}: ${code}`)
   }
   const other = await packFolder(
-    await writeTree(`${top}/other`, { ...spec, b: noise(40 * KIB, 3) })
+    await writeTree(`${dir}/other`, { ...spec, b: noise(40 * KIB, 3) })
   )
   const mixed = { ...packed, readBlock: other.readBlock }
-  t.is(await refusal(mixed, top, {}, readOnly), 'HASH_MISMATCH', 'all blocks of another core')
-  t.is(await refusal(packed, top), null, 'the true ones are taken afterwards')
+  t.is(await unpackError(mixed, dir, {}, readOnly), 'HASH_MISMATCH', 'all blocks of another core')
+  t.is(await unpackError(packed, dir), null, 'the true ones are taken afterwards')
 })
 
-test('S32 a core longer than declared is refused, and no block beyond asked', async (t) => {
-  const top = await t.tmp()
-  const packed = await packFolder(await writeTree(`${top}/from`, { a: noise(300 * KIB, 1) }))
+test('S32 rejects a core longer than declared without reading past its end', async (t) => {
+  const dir = await t.tmp()
+  const packed = await packFolder(await writeTree(`${dir}/from`, { a: noise(300 * KIB, 1) }))
   const { tree } = packed.artifact
   const asked: number[] = []
   const readBlock = async (index: number): Promise<Bytes> => {
@@ -112,30 +113,30 @@ test('S32 a core longer than declared is refused, and no block beyond asked', as
   }
   const watched = { ...packed, readBlock }
   for (const blocks of [tree.blocks - 1, tree.blocks + 1, 1]) {
-    const code = await refusal(watched, top, { tree: { ...tree, blocks } }, readOnly)
+    const code = await unpackError(watched, dir, { tree: { ...tree, blocks } }, readOnly)
     t.ok(code === 'LENGTH_EXCEEDED' || code === 'BAD_TREE', `${blocks} blocks signed: ${code}`)
   }
-  t.is(await refusal(watched, top, { tree: { ...tree, bytes: tree.bytes - 1 } }), 'LENGTH_EXCEEDED')
+  t.is(await unpackError(watched, dir, { tree: { ...tree, bytes: tree.bytes - 1 } }), 'LENGTH_EXCEEDED')
   t.ok(asked.every((index) => index < tree.blocks))
 })
 
 test('S32 a small block that unpacks to more than declared is refused', async (t) => {
-  const top = await t.tmp()
-  const packed = await packFolder(await writeTree(`${top}/from`, { a: prose(20 * KIB, 1) }))
+  const dir = await t.tmp()
+  const packed = await packFolder(await writeTree(`${dir}/from`, { a: prose(20 * KIB, 1) }))
   const bomb = await packBytes(new Uint8Array(64 * KIB * KIB))
   const readBlock = async (index: number): Promise<Bytes> =>
     index === 0 ? packed.blocks[0]! : bomb.bytes
   t.ok(bomb.bytes.byteLength < 4 * KIB)
-  t.is(await refusal({ ...packed, readBlock }, top), 'LENGTH_EXCEEDED')
+  t.is(await unpackError({ ...packed, readBlock }, dir), 'LENGTH_EXCEEDED')
   const wide = encodeHead({ raw: 64 * KIB * KIB, packed: bomb }, [], [])
   const core = new CoreHasher().push(wide).core()
   const hostile = { ...packed, readBlock: async () => wide }
-  t.is(await refusal(hostile, top, { tree: core }, readOnly), 'LENGTH_EXCEEDED', 'as the manifest')
+  t.is(await unpackError(hostile, dir, { tree: core }, readOnly), 'LENGTH_EXCEEDED', 'as the manifest')
 })
 
-test('S33 a listing with a hostile name, link or twin is refused unwritten', async (t) => {
-  const top = await t.tmp()
-  const hostile: readonly (readonly Line[])[] = [
+test('S33 rejects unsafe paths, links and duplicates before writing', async (t) => {
+  const dir = await t.tmp()
+  const hostile: readonly (readonly ManifestEntry[])[] = [
     [[0, '../evil', 'x']],
     [[0, '/etc/passwd', 'x']],
     [[0, 'a\\b', 'x']],
@@ -153,16 +154,16 @@ test('S33 a listing with a hostile name, link or twin is refused unwritten', asy
     [[4, 'device']]
   ] // prettier-ignore
   for (const lines of hostile) {
-    t.is(await refusal(await forge(lines), top, {}, readOnly), 'BAD_TREE', JSON.stringify(lines[0]))
+    t.is(await unpackError(await forge(lines), dir, {}, readOnly), 'BAD_TREE', JSON.stringify(lines[0]))
   }
-  t.is(await refusal(await forge([[0, 'a', 'x'], [2, 'b', 'a']]), top), null) // prettier-ignore
+  t.is(await unpackError(await forge([[0, 'a', 'x'], [2, 'b', 'a']]), dir), null) // prettier-ignore
 })
 
 test('S33 more entries or bytes than signed, and a million of them, are refused', async (t) => {
-  const top = await t.tmp()
+  const dir = await t.tmp()
   const packed = await forge([[0, 'a', 'x'], [0, 'b', 'y']]) // prettier-ignore
-  t.is(await refusal(packed, top, { entries: 1 }, readOnly), 'BAD_TREE')
-  t.is(await refusal(packed, top, { bytes: 1 }, readOnly), 'BAD_TREE')
+  t.is(await unpackError(packed, dir, { entries: 1 }, readOnly), 'BAD_TREE')
+  t.is(await unpackError(packed, dir, { bytes: 1 }, readOnly), 'BAD_TREE')
   const count = new ByteWriter().bytes(fromText('OTAM')).u8(1).u8(1).varint(1_000_000).join()
   const head = encodeHead({ raw: count.byteLength, packed: { codec: 0, bytes: count } }, [], [])
   const changed = {
@@ -171,14 +172,14 @@ test('S33 more entries or bytes than signed, and a million of them, are refused'
     entries: 1_000_000
   }
   t.is(
-    await refusal({ ...packed, readBlock: async () => head }, top, changed, readOnly),
+    await unpackError({ ...packed, readBlock: async () => head }, dir, changed, readOnly),
     'BAD_TREE'
   )
 })
 
 test('S33 a staged folder with an extra, missing or other file is refused', async (t) => {
-  const top = await t.tmp()
-  const packed = await packFolder(await writeTree(`${top}/from`, { a: 'one', 'd/b': 'two' }))
+  const dir = await t.tmp()
+  const packed = await packFolder(await writeTree(`${dir}/from`, { a: 'one', 'd/b': 'two' }))
   const extra: Disk = {
     ...disk,
     create: async (path, bytes, mode) => {
@@ -198,15 +199,15 @@ test('S33 a staged folder with an extra, missing or other file is refused', asyn
       await disk.create(path, path.endsWith('/b') ? fromText('twO') : bytes, mode)
     }
   }
-  t.is(await refusal(packed, top, {}, extra), 'BAD_TREE')
-  t.is(await refusal(packed, top, {}, missing), 'BAD_TREE')
-  t.is(await refusal(packed, top, {}, other), 'HASH_MISMATCH')
+  t.is(await unpackError(packed, dir, {}, extra), 'BAD_TREE')
+  t.is(await unpackError(packed, dir, {}, missing), 'BAD_TREE')
+  t.is(await unpackError(packed, dir, {}, other), 'HASH_MISMATCH')
 })
 
-test('S33 the publisher refuses fifos, set-id files and twins by path', async (t) => {
-  const top = await t.tmp()
+test('S33 packing rejects FIFOs, setuid files and case collisions by path', async (t) => {
+  const dir = await t.tmp()
   const make = async (name: string): Promise<string> =>
-    await writeTree(`${top}/${name}`, { 'bin/run': 'x' })
+    await writeTree(`${dir}/${name}`, { 'bin/run': 'x' })
   const refuses = async (folder: string, path: string): Promise<void> => {
     await t.exception(packTree(disk, folder), new RegExp(path))
     t.is(await codeOf(packTree(disk, folder)), 'BAD_TREE')
@@ -219,14 +220,14 @@ test('S33 the publisher refuses fifos, set-id files and twins by path', async (t
   await refuses(setId, 'bin/run')
   await refuses(await writeTree(await make('twins'), { 'bin/RUN': 'y' }), 'bin/run')
   await refuses(await writeTree(await make('link'), { out: { link: '/etc/passwd' } }), 'out')
-  await mkdir(`${top}/none`)
-  t.is(await codeOf(packTree(disk, `${top}/none`)), 'BAD_TREE', 'an empty folder is no tree')
+  await mkdir(`${dir}/none`)
+  t.is(await codeOf(packTree(disk, `${dir}/none`)), 'BAD_TREE', 'an empty folder is no tree')
 })
 
-test('S43 a release with the tree core of another moment is refused', async (t) => {
-  const top = await t.tmp()
-  const one = await packFolder(await writeTree(`${top}/one`, { a: 'one' }))
-  const two = await packFolder(await writeTree(`${top}/two`, { a: 'two' }))
+test('S43 rejects the tree core of another release', async (t) => {
+  const dir = await t.tmp()
+  const one = await packFolder(await writeTree(`${dir}/one`, { a: 'one' }))
+  const two = await packFolder(await writeTree(`${dir}/two`, { a: 'two' }))
   const mixed = { tree: two.artifact.tree }
-  t.is(await refusal({ ...one, readBlock: two.readBlock }, top, mixed, readOnly), 'HASH_MISMATCH')
+  t.is(await unpackError({ ...one, readBlock: two.readBlock }, dir, mixed, readOnly), 'HASH_MISMATCH')
 })

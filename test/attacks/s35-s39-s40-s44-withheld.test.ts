@@ -1,3 +1,4 @@
+/** Detecting and recovering from peers that withhold statements. */
 import test, { type TestContext } from 'brittle'
 import type { Authority } from '../../lib/authority/authority.ts'
 import { equal } from '../../lib/base/bytes.ts'
@@ -19,8 +20,8 @@ import { impatient } from '../net/clocks.ts'
 import { nodeOf } from '../tools/authority.ts'
 import { idOf, testNowMs } from '../tools/people.ts'
 
-/** Believes what it was given, takes nothing in and so never shows what it does not like. */
-const hides = (authority: Authority): AuthorityRoom => ({
+/** An authority that serves its initial statements and refuses new ones. */
+const withholding = (authority: Authority): AuthorityRoom => ({
   believed: authority.believed,
   intake: async () => ({ tag: 'refused', code: 'INTERNAL', message: 'not taken in', id: null }),
   list: () => authority.list(),
@@ -31,16 +32,16 @@ const hides = (authority: Authority): AuthorityRoom => ({
   onChange: () => () => undefined
 })
 
-/** Lists all that it holds and gives none of it. */
-const boasts = (authority: Authority): AuthorityRoom => ({
-  ...hides(authority),
+/** An authority that lists its statements but serves none. */
+const listOnly = (authority: Authority): AuthorityRoom => ({
+  ...withholding(authority),
   read: () => null
 })
 
 /** Counts how often its list is asked for. */
 function counting(lists: { count: number }): (authority: Authority) => AuthorityRoom {
   return (authority) => ({
-    ...hides(authority),
+    ...withholding(authority),
     list: () => {
       lists.count += 1
       return authority.list()
@@ -53,14 +54,14 @@ const paused = ({ authority }: ActNode, { release }: ActNetwork): boolean =>
 
 const addressOf = (node: ActNode): string => node.wire.address()!
 
-const greeted = async (node: ActNode, peers: number): Promise<void> => {
+const waitForPeers = async (node: ActNode, peers: number): Promise<void> => {
   await until(
     `${peers} peers`,
     () => node.wire.peers().filter(({ ready }) => ready).length >= peers
   )
 }
 
-/** A node that believes T1 and the release, and peers of its kind that hide the rest. */
+/** Creates a node with the first trust and the release, connected to two withholding peers. */
 async function surrounded(t: TestContext, network: ActNetwork) {
   const { first, release } = network.statements
   const knows = [first, release]
@@ -68,24 +69,24 @@ async function surrounded(t: TestContext, network: ActNetwork) {
   const hiders: ActNode[] = []
   for (const list of lists) hiders.push(await actNode(t, network, { knows, shows: counting(list) }))
   const node = await actNode(t, network, { knows, peers: hiders.map(addressOf) })
-  await greeted(node, 2)
+  await waitForPeers(node, 2)
   /** Waits until each has been asked for its list once more than at the last call. */
   let before = lists.map(({ count }) => count)
-  const asked = async (what: string): Promise<void> => {
-    await until(what, () => lists.every(({ count }, index) => count > before[index]!))
+  const asked = async (label: string): Promise<void> => {
+    await until(label, () => lists.every(({ count }, index) => count > before[index]!))
     before = lists.map(({ count }) => count)
   }
   return { node, knows, hiders, asked }
 }
 
-/** What a beacon says of a node that holds these statements as well. */
+/** Returns the state a beacon would announce after admitting the extra statements. */
 async function beaconOf(network: ActNetwork, ...more: readonly Uint8Array[]) {
   const { authority } = await nodeOf(network)
   for (const bytes of [network.statements.release, ...more]) await authority.intake(bytes, 'test')
   return namedBy(authority)
 }
 
-test('S44 a control that peers hide is pulled by id from the one that shows it', async (t) => {
+test('S44 a withheld control is fetched from an honest peer', async (t) => {
   const network = actNetwork()
   const { node, knows, hiders } = await surrounded(t, network)
   t.absent(paused(node, network), 'all peers agree, and nothing is missing to be seen')
@@ -96,28 +97,28 @@ test('S44 a control that peers hide is pulled by id from the one that shows it',
   await until('the pause', () => paused(node, network))
   t.ok(equal(authorityDigest(node.authority.believed), authorityDigest(honest.authority.believed)))
   t.absent(hiders.some((hider) => paused(hider, network)))
-  t.is(node.wire.peers().length, 3, 'who hides something is no worse a peer for it')
+  t.is(node.wire.peers().length, 3, 'withholding peers stay connected')
 })
 
-test('S44 an id named and not given proves nothing; the next peer is asked', async (t) => {
+test('S44 a statement listed but not served is requested from the next peer', async (t) => {
   const network = actNetwork()
   const { first, release, pause } = network.statements
-  const boaster = await actNode(t, network, { knows: [first, release, pause], shows: boasts })
+  const lister = await actNode(t, network, { knows: [first, release, pause], shows: listOnly })
   const node = await actNode(t, network, {
     knows: [first, release],
-    peers: [addressOf(boaster)],
+    peers: [addressOf(lister)],
     timers: impatient(10_000)
   })
-  await greeted(node, 1)
+  await waitForPeers(node, 1)
   t.absent(paused(node, network))
   await actNode(t, network, { knows: [first, release, pause], peers: [addressOf(node)] })
-  // By this clock minutes pass in a moment: the boaster is asked more than once.
+  // Timers are accelerated, so the first peer is asked several times.
   await until('the pause', () => paused(node, network))
   t.is(rejects(node.events), 0)
-  t.ok(node.wire.peers().some(({ key, ready }) => ready && equal(key, boaster.wire.key)))
+  t.ok(node.wire.peers().some(({ key, ready }) => ready && equal(key, lister.wire.key)))
 })
 
-test('S40 S44 a digest a beacon names is asked for at once, of all, and healed', async (t) => {
+test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t) => {
   const network = actNetwork([5])
   const { node, knows, asked } = await surrounded(t, network)
   const named = await beaconOf(network, network.statements.pause)
@@ -134,7 +135,7 @@ test('S40 S44 a digest a beacon names is asked for at once, of all, and healed',
   const late = { count: 0 }
   const peers = [addressOf(node)]
   await actNode(t, network, { knows, peers, shows: counting(late) })
-  await until('who comes while it lasts is asked too', () => late.count > 0)
+  await until('a new peer is asked too', () => late.count > 0)
 
   await actNode(t, network, { knows: [...knows, network.statements.pause], peers })
   await until('the pause', () => paused(node, network))
@@ -144,22 +145,22 @@ test('S40 S44 a digest a beacon names is asked for at once, of all, and healed',
   t.ok(node.events.some(({ event }) => event === 'search-over'))
 })
 
-test('S40 one beacon of three is no majority, and what was believed no claim', async (t) => {
+test('S40 one beacon of three is no majority, and a past digest is ignored', async (t) => {
   const network = actNetwork()
   const { node, asked } = await surrounded(t, network)
   const behind = namedBy(node.authority)
   await node.authority.intake(network.statements.pause, 'test')
   node.wire.publish(beaconBy(network, 5, behind))
   t.is(node.pool.claim(testNowMs), null, 'a digest this node had: the beacon is behind')
-  const nobody = { ...behind, digest: idOf(99) }
-  node.wire.publish(beaconBy(network, 6, nobody))
+  const unknown = { ...behind, digest: idOf(99) }
+  node.wire.publish(beaconBy(network, 6, unknown))
   t.is(node.pool.claim(testNowMs)?.majority, false)
   await asked('asked for, all the same')
-  node.wire.publish(beaconBy(network, 7, nobody))
+  node.wire.publish(beaconBy(network, 7, unknown))
   t.is(node.pool.claim(testNowMs)?.majority, true, 'now two of three say so')
 })
 
-test('S39 a trust a beacon names and peers withhold is noticed at once, and healed', async (t) => {
+test('S39 a withheld trust announced by a beacon is detected and fetched', async (t) => {
   const network = actNetwork([5])
   const { node, asked } = await surrounded(t, network)
   const second = secondTrust(network, {})
@@ -173,7 +174,7 @@ test('S39 a trust a beacon names and peers withhold is noticed at once, and heal
   t.is(node.pool.claim(testNowMs), null)
 })
 
-test('S39 a claim of what does not exist ends with its key, in any state', async (t) => {
+test('S39 a false claim is dropped when its beacon key is removed', async (t) => {
   const network = actNetwork([5])
   const { node } = await surrounded(t, network)
   node.wire.publish(beaconBy(network, 5, { trustVersion: 9, trustId: idOf(9), digest: idOf(99) }))
@@ -187,6 +188,6 @@ test('S39 a claim of what does not exist ends with its key, in any state', async
   t.is(
     node.pool.sets().some(({ ref }) => ref.type === 51),
     false,
-    'and is told to nobody'
+    'and is no longer advertised'
   )
 })
