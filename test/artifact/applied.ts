@@ -3,7 +3,7 @@ import { heldLiterals } from '../../lib/artifact/patch/literals.ts'
 import type { Streams } from '../../lib/artifact/patch/streams.ts'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 
-/** What the streams of one window make of its source. */
+/** Applies one patch window's streams to `source` and returns the target bytes. */
 export async function apply(source: Bytes, targetSize: number, streams: Streams): Promise<Bytes> {
   const parts: Bytes[] = []
   const extra = heldLiterals(streams.extra)

@@ -1,3 +1,4 @@
+/** Tests the sampling that selects a patch window's alignment parameters. */
 import * as fc from 'fast-check'
 import test from 'brittle'
 import { bestOf } from '../../lib/artifact/patch/choose.ts'
@@ -9,42 +10,42 @@ import { KIB } from '../../lib/base/units.ts'
 import { apply } from './applied.ts'
 import { noise, prose } from './trees.ts'
 
-const most = 64 * KIB
+const maxBytes = 64 * KIB
 
-/** As a program that was linked anew: each so many bytes an address, which moved. */
-function linked(size: number, by: number): Bytes {
+/** Imitates a relinked binary: addresses at regular intervals are shifted by `shift`. */
+function relinkedBinary(size: number, shift: number): Bytes {
   const code = noise(size, 7)
-  for (let at = 9; at < size; at += 23) code[at] = (at + by) & 255
+  for (let at = 9; at < size; at += 23) code[at] = (at + shift) & 255
   return code
 }
 
-const old = concat([prose(90 * KIB), linked(150 * KIB, 0), noise(20 * KIB, 5)])
+const old = concat([prose(90 * KIB), relinkedBinary(150 * KIB, 0), noise(20 * KIB, 5)])
 
-test('a sample is of what is new, from all over it', (t) => {
-  const now = concat([old.subarray(0, 90 * KIB), linked(150 * KIB, 3), noise(80 * KIB, 6)])
+test('the sample is drawn from across the changed data', (t) => {
+  const now = concat([old.subarray(0, 90 * KIB), relinkedBinary(150 * KIB, 3), noise(80 * KIB, 6)])
   for (const step of [1, 2] as const) {
     const matches = new Matches(old, now, suffixArray(old, step))
-    const sample = sampleOf(matches, 2 * most)
-    t.is(sample?.byteLength, most)
+    const sample = sampleOf(matches, 2 * maxBytes)
+    t.is(sample?.byteLength, maxBytes)
     const text = toHex(now)
-    const at = [0, most - 4 * KIB].map((from) =>
+    const at = [0, maxBytes - 4 * KIB].map((from) =>
       text.indexOf(toHex(sample?.subarray(from, from + 4 * KIB) ?? now))
     )
-    t.ok((at[0] ?? 0) >= 2 * 88 * KIB, 'what stayed is left out')
+    t.ok((at[0] ?? 0) >= 2 * 88 * KIB, 'unchanged data is excluded')
     t.ok((at[1] ?? 0) >= 2 * 240 * KIB, 'it reaches to the end')
-    t.is(sampleOf(matches, 512 * KIB), null, 'all of it, where that is no more')
+    t.is(sampleOf(matches, 512 * KIB), null, 'no sampling when the data fits the limit')
     const same = matches.of(concat([noise(1), old.subarray(1)]), false)
     t.is(sampleOf(same, 4 * KIB), null, 'a copy has nothing new but its first block')
   }
 })
 
-test('a window of text, program and noise is made, whatever its sample says', async (t) => {
+test('a window of text, binary and random data round-trips deterministically', async (t) => {
   const part = fc.record({
     kind: fc.constantFrom('text', 'program', 'noise', 'old'),
     size: fc.integer({ min: 1, max: 90 * KIB }),
     seed: fc.integer({ min: 1, max: 99 })
   })
-  const make = { text: prose, program: linked, noise }
+  const make = { text: prose, program: relinkedBinary, noise }
   await fc.assert(
     fc.asyncProperty(fc.array(part, { minLength: 1, maxLength: 5 }), async (parts) => {
       const target = concat(
@@ -52,12 +53,12 @@ test('a window of text, program and noise is made, whatever its sample says', as
           kind === 'old' ? old.subarray(seed, seed + size) : make[kind](size, seed)
         )
       )
-      const streams = await bestOf(old, target, most)
-      const made = await apply(old, target.byteLength, streams)
-      const again = await bestOf(old, target, most)
-      return Buffer.compare(made, target) === 0 && toHex(again.control) === toHex(streams.control)
+      const streams = await bestOf(old, target, maxBytes)
+      const result = await apply(old, target.byteLength, streams)
+      const again = await bestOf(old, target, maxBytes)
+      return Buffer.compare(result, target) === 0 && toHex(again.control) === toHex(streams.control)
     }),
     { numRuns: 6 }
   )
-  t.pass('6 windows, each twice the same')
+  t.pass('6 windows')
 })

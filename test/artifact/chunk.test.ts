@@ -1,3 +1,4 @@
+/** Tests content-defined chunking. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { closesGroup, cut, gearTable } from '../../lib/artifact/chunk.ts'
@@ -14,20 +15,20 @@ function cutAll(bytes: Bytes): number[] {
   return sizes
 }
 
-/** Where chunks of these sizes end. */
+/** Converts chunk sizes to end offsets. */
 function ends(sizes: readonly number[]): Set<number> {
   let at = 0
   return new Set(sizes.map((size) => (at += size)))
 }
 
-test('the gear table has its committed numbers', (t) => {
+test('the gear table matches the test vector', (t) => {
   const table = gearTable()
   const hex = (i: number): string => table[i]!.toString(16).padStart(8, '0')
   t.alike([0, 1, 2, 3].map(hex), ['3cd6e3f3', '1b147dcc', '4c081dbf', '487981ab'])
   t.is(hex(255), 'a63799a4')
 })
 
-test('one MiB of xorshift is cut where the committed vector says', (t) => {
+test('chunk sizes for 1 MiB of xorshift output match the test vector', (t) => {
   t.alike(
     cutAll(noise(MIB)),
     [
@@ -37,22 +38,22 @@ test('one MiB of xorshift is cut where the committed vector says', (t) => {
   )
 })
 
-test('chunks cover everything and keep their bounds', (t) => {
+test('chunks cover the input and respect the size limits', (t) => {
   fc.assert(
     fc.property(fc.integer({ min: 1, max: 700_000 }), fc.integer({ min: 1 }), (size, seed) => {
       const sizes = cutAll(noise(size, seed))
       const sum = sizes.reduce((a, b) => a + b, 0)
       const inner = sizes.slice(0, -1)
-      return sum === size && inner.every((one) => one > 16 * KIB && one <= chunkBytesMax)
+      return sum === size && inner.every((length) => length > 16 * KIB && length <= chunkBytesMax)
     }),
     { numRuns: 60 }
   )
   t.alike(cutAll(new Uint8Array(600_000)), [262_144, 262_144, 75_712], 'zeros reach the maximum')
 })
 
-test('each cut is where the rule says, one byte after the other', (t) => {
+test('boundaries match a byte-by-byte reference implementation', (t) => {
   const gear = gearTable()
-  const plainCut = (bytes: Bytes, from: number): number => {
+  const referenceCut = (bytes: Bytes, from: number): number => {
     let h = 0
     for (let at = 16 * KIB; from + at < bytes.byteLength && at < 256 * KIB; at += 1) {
       h = ((h << 1) + gear[bytes[from + at]!]!) >>> 0
@@ -66,24 +67,24 @@ test('each cut is where the rule says, one byte after the other', (t) => {
     [700_002, 5],
     [400_003, 6]
   ] as const) {
-    // a part of a buffer, as files are read
+    // Use a view into a larger buffer, as file reads do.
     const bytes = (seed === 5 ? prose : noise)(size + seed, seed).subarray(seed)
     for (let at = 0; at < size; at += cut(bytes, at)) {
-      const need = plainCut(bytes, at)
-      if (cut(bytes, at) !== need) t.is(cut(bytes, at), need, `${seed}: from ${at}`)
+      const expected = referenceCut(bytes, at)
+      if (cut(bytes, at) !== expected) t.is(cut(bytes, at), expected, `${seed}: from ${at}`)
     }
   }
   t.pass()
 })
 
-test('a byte put in front moves few cuts', (t) => {
+test('prepending a byte moves few boundaries', (t) => {
   const bytes = noise(2 * MIB)
   const before = ends(cutAll(bytes))
   const after = [...ends(cutAll(concat([Uint8Array.of(1), bytes])))].map((end) => end - 1)
   t.ok(after.filter((end) => before.has(end)).length > 20)
 })
 
-test('a group closes by size, or where the hash of the last content says', (t) => {
+test('a group closes on size or on the hash of its last content', (t) => {
   const low = new Uint8Array(32)
   const high = new Uint8Array(32).fill(255)
   t.ok(closesGroup(128 * KIB, 1, high))
@@ -92,7 +93,7 @@ test('a group closes by size, or where the hash of the last content says', (t) =
   t.absent(closesGroup(100 * KIB, 1_000, high))
 })
 
-test('cut files, small and large, joined are the content sequence', async (t) => {
+test('concatenated chunks equal the content sequence', async (t) => {
   const folder = await writeTree(`${await t.tmp()}/tree`, {
     'a/large': noise(3 * MIB, 5),
     'b/one': prose(9_000, 3),

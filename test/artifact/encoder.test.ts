@@ -1,3 +1,4 @@
+/** Compression must be identical across Node versions so that any node can rebuild a core. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync } from 'node:fs'
 import { delimiter } from 'node:path'
@@ -7,19 +8,19 @@ import { packBytesHere } from '../../lib/artifact/encoder.ts'
 import { encodeCorpus, type Encoded } from '../tools/encoder.ts'
 
 const recorded = JSON.parse(readFileSync('fixtures/encoder/encoder-1.json', 'utf8')) as Encoded
-/** Other programs of Node to ask, as `npm run test:encoder` finds them. */
-const others = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)
+/** Other Node binaries to compare, supplied by `npm run test:encoder`. */
+const otherNodes = (process.env['OTA_OTHER_NODES'] ?? '').split(delimiter).filter(Boolean)
 
-test('S109 this Node encodes as every other did: its nodes can make cores whole', async (t) => {
+test('S109 this Node version reproduces the recorded encoding', async (t) => {
   t.alike(await encodeCorpus(), recorded)
-  t.alike(await encodeCorpus(packBytesHere), recorded, 'in one thread as on those of zlib')
+  t.alike(await encodeCorpus(packBytesHere), recorded, 'synchronous encoding matches too')
   t.comment(`Node ${process.versions.node}, brotli ${process.versions['brotli'] ?? 'unknown'}`)
 })
 
-test('S109 other Nodes encode the same', { skip: others.length === 0 }, (t) => {
-  const here = fileURLToPath(new URL('../tools/encoder-here.js', import.meta.url))
-  for (const node of others) {
-    const found = JSON.parse(execFileSync(node, [here], { encoding: 'utf8' })) as Encoded
+test('S109 other Nodes encode the same', { skip: otherNodes.length === 0 }, (t) => {
+  const script = fileURLToPath(new URL('../tools/encoder-here.js', import.meta.url))
+  for (const node of otherNodes) {
+    const found = JSON.parse(execFileSync(node, [script], { encoding: 'utf8' })) as Encoded
     const version = execFileSync(node, ['--version'], { encoding: 'utf8' }).trim()
     t.alike(found, recorded, version)
   }

@@ -1,20 +1,21 @@
+/** Fuzzes the artifact decoders. */
 import test from 'brittle'
 import { EXIT } from '../../lib/base/codes.ts'
 import { artifactTargets, fuzz } from '../fuzz/run.ts'
 
-/** The short run of every test run; `npm run test:artifact -- --seed X` throws 100,000. */
+/** A short run for the regular suite; `npm run test:artifact -- --seed X` runs 100,000. */
 const runs = 1_500
 
-test('S31 S32 S33 S34 mutated patches, cores, indices and lists make no other tree', async (t) => {
+test('S31 S32 S33 S34 mutated artifact data never yields a different tree', async (t) => {
   const seed = String(Date.now())
   t.comment(`seed ${seed}`)
-  for (const one of ['npm test', seed]) {
-    const report = await fuzz({ seed: one, runs, of: artifactTargets })
+  for (const runSeed of ['npm test', seed]) {
+    const report = await fuzz({ seed: runSeed, runs, of: artifactTargets })
     for (const { run, target, what, why, hex } of report.failures) {
-      t.fail(`seed ${one}, run ${run}, ${target}, ${what}: ${why}; bytes ${hex}`)
+      t.fail(`seed ${runSeed}, run ${run}, ${target}, ${what}: ${why}; bytes ${hex}`)
     }
     t.is(report.failures.length, 0)
-    t.is(report.byTarget.size, artifactTargets.length, 'every kind of input was thrown')
+    t.is(report.byTarget.size, artifactTargets.length, 'every target was exercised')
     for (const code of ['PATCH_FAILED', 'BAD_TREE', 'HASH_MISMATCH', 'LENGTH_EXCEEDED'] as const) {
       t.ok((report.refusals.get(code) ?? 0) > 10, `${code} ${report.refusals.get(code)}`)
     }

@@ -1,3 +1,4 @@
+/** Tests the readers of a patch's literal stream. */
 import test from 'brittle'
 import { concat, type Bytes } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -8,7 +9,7 @@ import { codeOf, noise } from './trees.ts'
 
 const raw = concat([noise(300 * KIB, 3), new Uint8Array(2 * MIB), noise(300 * KIB, 4)])
 
-async function all(literals: StreamedLiterals, size: number): Promise<Bytes> {
+async function readAll(literals: StreamedLiterals, size: number): Promise<Bytes> {
   const parts: Bytes[] = []
   for (let left = size; left > 0;) {
     const part = (await literals.next(Math.min(left, 100_003))).slice()
@@ -22,37 +23,37 @@ async function all(literals: StreamedLiterals, size: number): Promise<Bytes> {
 test('long literals are unpacked piece by piece, and must be as long as declared', async (t) => {
   const { desc, bytes } = await packStream(raw)
   t.is(desc.codec, 1)
-  const asked: number[] = []
+  const readSizes: number[] = []
   const read = async (at: number, size: number): Promise<Bytes> => {
-    asked.push(size)
+    readSizes.push(size)
     return await Promise.resolve(bytes.subarray(at, at + size))
   }
-  t.alike(await all(new StreamedLiterals(read, desc), raw.byteLength), raw)
-  t.ok(Math.max(...asked) <= 256 * KIB, 'packed bytes are read in pieces too')
+  t.alike(await readAll(new StreamedLiterals(read, desc), raw.byteLength), raw)
+  t.ok(Math.max(...readSizes) <= 256 * KIB, 'packed bytes are read in pieces too')
   for (const rawSize of [raw.byteLength - 1, raw.byteLength + 1]) {
     const wrong = new StreamedLiterals(read, { ...desc, rawSize })
-    t.is(await codeOf(all(wrong, rawSize)), 'PATCH_FAILED')
+    t.is(await codeOf(readAll(wrong, rawSize)), 'PATCH_FAILED')
     wrong.close()
   }
-  const spoiled = async (at: number, size: number): Promise<Bytes> =>
+  const readCorrupted = async (at: number, size: number): Promise<Bytes> =>
     (await read(at, size)).map((byte) => byte ^ 0x55)
-  // The first breaks while the second is read, as where a window begins with copies.
-  const early = new StreamedLiterals(spoiled, desc)
-  t.is(await codeOf(all(new StreamedLiterals(spoiled, desc), raw.byteLength)), 'PATCH_FAILED')
-  t.is(await codeOf(all(early, raw.byteLength)), 'PATCH_FAILED')
+  // `early` fails before its first read, as happens when a window starts with copies.
+  const early = new StreamedLiterals(readCorrupted, desc)
+  t.is(await codeOf(readAll(new StreamedLiterals(readCorrupted, desc), raw.byteLength)), 'PATCH_FAILED')
+  t.is(await codeOf(readAll(early, raw.byteLength)), 'PATCH_FAILED')
 })
 
-const gone = async (): Promise<Bytes> =>
+const readTimingOut = async (): Promise<Bytes> =>
   await Promise.reject(new OtaError('TIMEOUT', 'nobody gives the block'))
 
-test('what keeps the bytes of a patch from coming is said as it is', async (t) => {
+test('read errors keep their original code', async (t) => {
   const { desc } = await packStream(raw)
-  const early = new StreamedLiterals(gone, desc)
-  t.is(await codeOf(all(new StreamedLiterals(gone, desc), raw.byteLength)), 'TIMEOUT')
-  t.is(await codeOf(all(early, raw.byteLength)), 'TIMEOUT', 'also where nobody read by then')
+  const early = new StreamedLiterals(readTimingOut, desc)
+  t.is(await codeOf(readAll(new StreamedLiterals(readTimingOut, desc), raw.byteLength)), 'TIMEOUT')
+  t.is(await codeOf(readAll(early, raw.byteLength)), 'TIMEOUT', 'even before the first read')
 })
 
-test('literals that no coder makes smaller are read where they lie', async (t) => {
+test('uncompressed literals are read in place', async (t) => {
   const read = async (at: number, size: number): Promise<Bytes> =>
     await Promise.resolve(raw.subarray(at, at + size))
   const plain = plainLiterals(read, 1_000)

@@ -1,3 +1,4 @@
+/** Tests manifest encoding and the path and symlink rules. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import {
@@ -34,7 +35,7 @@ const vector: Manifest = {
   ]
 }
 
-async function refusal(entries: readonly TreeEntry[], platform = ''): Promise<string | null> {
+async function encodeError(entries: readonly TreeEntry[], platform = ''): Promise<string | null> {
   return await codeOf((async () => encodeManifest({ entries }, platform))())
 }
 
@@ -42,11 +43,11 @@ function link(path: string, target: string): TreeEntry {
   return { tag: 'link', path, target }
 }
 
-async function decode(hex: string): Promise<string | null> {
+async function decodeError(hex: string): Promise<string | null> {
   return await codeOf((async () => decodeManifest(fromHex(hex)))())
 }
 
-test('the manifest of the committed vector has its bytes and its tree digest', (t) => {
+test('manifest bytes and tree digest match the test vector', (t) => {
   const bytes = encodeManifest(vector)
   t.is(toHex(bytes), vectorHex)
   t.is(bytes.byteLength, 108)
@@ -54,7 +55,7 @@ test('the manifest of the committed vector has its bytes and its tree digest', (
   t.is(toHex(encodeManifest(decodeManifest(bytes))), vectorHex)
 })
 
-test('entries go by the bytes of the whole path, not folder by folder', (t) => {
+test('entries are sorted bytewise by full path', (t) => {
   const bytes = encodeManifest({ entries: [file('a/b'), file('a-b'), file('a.b')] })
   t.alike(
     decodeManifest(bytes).entries.map((entry) => entry.path),
@@ -62,7 +63,7 @@ test('entries go by the bytes of the whole path, not folder by folder', (t) => {
   )
 })
 
-test('every shortened and every bit-flipped manifest is refused or another tree', async (t) => {
+test('a truncated or bit-flipped manifest is rejected or has another digest', async (t) => {
   const bytes = fromHex(vectorHex)
   const digest = treeDigest(bytes)
   let same = 0
@@ -81,15 +82,15 @@ test('every shortened and every bit-flipped manifest is refused or another tree'
 })
 
 test('trailing bytes, long integers, unknown types and versions are refused', async (t) => {
-  t.is(await decode(vectorHex + '00'), 'BAD_TREE')
-  t.is(await decode(vectorHex.replace('4f54414d010104', '4f54414d01018400')), 'BAD_TREE')
-  t.is(await decode(vectorHex.replace('4f54414d0101', '4f54414d0201')), 'UNSUPPORTED')
-  t.is(await decode(vectorHex.replace('4f54414d0101', '4f54414d0102')), 'UNSUPPORTED')
-  t.is(await decode('4f54414d010101040161'), 'BAD_TREE')
-  t.is(await decode('4f54414d010100'), 'BAD_TREE', 'an empty tree')
-  t.is(await decode('4f54414d010102030162030161'), 'BAD_TREE', 'out of order')
-  t.is(await decode('4f54414d010102030161030161'), 'BAD_TREE', 'twice')
-  t.is(await decode('4f54414d0101010302c328'), 'BAD_TREE', 'no UTF-8')
+  t.is(await decodeError(vectorHex + '00'), 'BAD_TREE')
+  t.is(await decodeError(vectorHex.replace('4f54414d010104', '4f54414d01018400')), 'BAD_TREE')
+  t.is(await decodeError(vectorHex.replace('4f54414d0101', '4f54414d0201')), 'UNSUPPORTED')
+  t.is(await decodeError(vectorHex.replace('4f54414d0101', '4f54414d0102')), 'UNSUPPORTED')
+  t.is(await decodeError('4f54414d010101040161'), 'BAD_TREE')
+  t.is(await decodeError('4f54414d010100'), 'BAD_TREE', 'an empty tree')
+  t.is(await decodeError('4f54414d010102030162030161'), 'BAD_TREE', 'out of order')
+  t.is(await decodeError('4f54414d010102030161030161'), 'BAD_TREE', 'twice')
+  t.is(await decodeError('4f54414d0101010302c328'), 'BAD_TREE', 'no UTF-8')
 })
 
 test('paths that some platform misreads are refused', async (t) => {
@@ -98,25 +99,25 @@ test('paths that some platform misreads are refused', async (t) => {
     'a.', 'a ', 'dir./a', 'CON', 'con.txt', 'x/Lpt9.tar.gz', 'e\u0301', 'x'.repeat(256),
     `${'d/'.repeat(64)}f`, `${'long-part/'.repeat(52)}f`
   ] // prettier-ignore
-  for (const path of bad) t.is(await refusal([file(path)]), 'BAD_TREE', JSON.stringify(path))
+  for (const path of bad) t.is(await encodeError([file(path)]), 'BAD_TREE', JSON.stringify(path))
   for (const path of ['con1', 'a b', '.hidden', 'é', 'COM10', 'a..b', 'what?']) {
-    t.is(await refusal([file(path)]), null, path)
+    t.is(await encodeError([file(path)]), null, path)
   }
-  t.is(await refusal([file('what?')], 'win32-x64'), 'BAD_TREE')
+  t.is(await encodeError([file('what?')], 'win32-x64'), 'BAD_TREE')
 })
 
-test('twins, also of folders, and entries below entries are refused', async (t) => {
-  t.is(await refusal([file('Readme'), file('README')]), 'BAD_TREE')
-  t.is(await refusal([file('lib/a'), file('LIB/b')]), 'BAD_TREE', 'folders that differ in case')
-  t.is(await refusal([file('straße'), file('STRASSE')]), 'BAD_TREE', 'ß and ss')
-  t.is(await refusal([file('a'), file('a/b')]), 'BAD_TREE')
-  t.is(await refusal([{ tag: 'folder', path: 'a' }, file('a/b')]), 'BAD_TREE')
-  t.is(await refusal([{ tag: 'link', path: 'a', target: 'b' }, file('a/c'), file('b')]), 'BAD_TREE')
-  t.is(await refusal([file('lib/a'), file('lib/b'), file('libs')]), null)
+test('case-insensitive collisions and entries nested under entries are rejected', async (t) => {
+  t.is(await encodeError([file('Readme'), file('README')]), 'BAD_TREE')
+  t.is(await encodeError([file('lib/a'), file('LIB/b')]), 'BAD_TREE', 'folders that differ in case')
+  t.is(await encodeError([file('straße'), file('STRASSE')]), 'BAD_TREE', 'ß and ss')
+  t.is(await encodeError([file('a'), file('a/b')]), 'BAD_TREE')
+  t.is(await encodeError([{ tag: 'folder', path: 'a' }, file('a/b')]), 'BAD_TREE')
+  t.is(await encodeError([{ tag: 'link', path: 'a', target: 'b' }, file('a/c'), file('b')]), 'BAD_TREE')
+  t.is(await encodeError([file('lib/a'), file('lib/b'), file('libs')]), null)
   t.is(fold('STRASSE'), fold('straße'))
 })
 
-test('links stay inside the tree, name something, and end', async (t) => {
+test('symlinks must stay inside the tree, resolve and not loop', async (t) => {
   const bad: readonly (readonly TreeEntry[])[] = [
     [link('a', '/etc/passwd')],
     [link('a', '../x'), file('x')],
@@ -134,31 +135,31 @@ test('links stay inside the tree, name something, and end', async (t) => {
   ]
   for (const entries of bad) {
     const first = entries[0]
-    t.is(await refusal(entries), 'BAD_TREE', first?.tag === 'link' ? first.target : '')
+    t.is(await encodeError(entries), 'BAD_TREE', first?.tag === 'link' ? first.target : '')
   }
-  t.is(await refusal([link('d/a', '../e'), file('e/f')]), null, 'an implied folder counts')
+  t.is(await encodeError([link('d/a', '../e'), file('e/f')]), null, 'an implied folder counts')
   const chain = Array.from({ length: 8 }, (_, i) => link(`l${i}`, `l${i + 1}`))
-  t.is(await refusal([...chain, file('l8')]), null)
+  t.is(await encodeError([...chain, file('l8')]), null)
 })
 
-test('what is accepted encodes to the same bytes, and nothing else is accepted', (t) => {
+test('manifest encoding is canonical', (t) => {
   const part = fc.stringMatching(/^x[a-z]{0,5}$/)
   const path = fc.array(part, { minLength: 1, maxLength: 4 }).map((parts) => parts.join('/'))
   const paths = fc.uniqueArray(path, { minLength: 1, maxLength: 12 })
   fc.assert(
     fc.property(paths, fc.boolean(), (names, exec) => {
-      const kept = names.filter((name) => !names.some((other) => other.startsWith(`${name}/`)))
-      const bytes = encodeManifest({ entries: kept.map((name) => file(name, name, exec)) })
+      const leaves = names.filter((name) => !names.some((other) => other.startsWith(`${name}/`)))
+      const bytes = encodeManifest({ entries: leaves.map((name) => file(name, name, exec)) })
       const again = encodeManifest(decodeManifest(bytes))
-      const turned = encodeManifest({ entries: [...decodeManifest(bytes).entries].toReversed() })
-      return equal(bytes, again) && equal(bytes, turned)
+      const reversed = encodeManifest({ entries: [...decodeManifest(bytes).entries].toReversed() })
+      return equal(bytes, again) && equal(bytes, reversed)
     }),
     { numRuns: 200 }
   )
   t.pass()
 })
 
-test('bytes that are no manifest are refused with our codes only', async (t) => {
+test('malformed manifests fail only with BAD_TREE', async (t) => {
   await fc.assert(
     fc.asyncProperty(fc.uint8Array({ maxLength: 64 }), async (tail) => {
       const bytes = new Uint8Array([...fromHex('4f54414d0101'), ...tail])

@@ -1,3 +1,4 @@
+/** Tests packing a folder into a tree core. */
 import test from 'brittle'
 import { utimes, writeFile } from 'node:fs/promises'
 import { brotliCompressSync, constants } from 'node:zlib'
@@ -21,20 +22,20 @@ const spec: Spec = {
 }
 
 test('equal files give equal digests and keys, whatever their order and times', async (t) => {
-  const top = await t.tmp()
-  const one = await writeTree(`${top}/one`, spec)
-  const two = await writeTree(`${top}/two`, Object.fromEntries(Object.entries(spec).toReversed()))
-  await utimes(`${two}/a/b`, 1, 1)
-  const [a, b] = [await packTree(disk, one), await packTree(disk, two)]
+  const root = await t.tmp()
+  const first = await writeTree(`${root}/one`, spec)
+  const second = await writeTree(`${root}/two`, Object.fromEntries(Object.entries(spec).toReversed()))
+  await utimes(`${second}/a/b`, 1, 1)
+  const [a, b] = [await packTree(disk, first), await packTree(disk, second)]
   t.is(toHex(a.treeDigest), toHex(b.treeDigest))
   t.is(toHex(a.core.key), toHex(b.core.key))
   t.alike(a.core, b.core)
-  await writeFile(`${two}/a/b`, 'twO')
-  const c = await packTree(disk, two)
+  await writeFile(`${second}/a/b`, 'twO')
+  const c = await packTree(disk, second)
   t.not(toHex(a.treeDigest), toHex(c.treeDigest))
 })
 
-test('the blocks have the key that the first pass computed, equal chunks once', async (t) => {
+test('blocks match the key from the first pass, and equal files are deduplicated', async (t) => {
   const { pack, artifact, blocks } = await packFolder(await writeTree(await t.tmp(), spec))
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
@@ -45,7 +46,7 @@ test('the blocks have the key that the first pass computed, equal chunks once', 
   t.is(pack.entries, 8)
 })
 
-test('a chunk that comes again inside one file is stored once', async (t) => {
+test('a chunk repeated within a file is stored once', async (t) => {
   const zeros = new Uint8Array(1_000 * KIB)
   const { pack, artifact, readBlock } = await packFolder(await writeTree(await t.tmp(), { zeros }))
   const head = await decodeHead(pack.head, artifact)
@@ -54,7 +55,7 @@ test('a chunk that comes again inside one file is stored once', async (t) => {
   t.ok((await readBlock(1)).byteLength < 100)
 })
 
-test('a head that is damaged anywhere is refused with our codes only', async (t) => {
+test('a corrupt head fails only with known error codes', async (t) => {
   const { pack, artifact } = await packFolder(
     await writeTree(await t.tmp(), { a: 'one', b: 'two' })
   )
@@ -64,7 +65,7 @@ test('a head that is damaged anywhere is refused with our codes only', async (t)
     const flipped = Uint8Array.from(pack.head)
     flipped[bit >> 3]! ^= 1 << (bit & 7)
     const code = await codeOf(decodeHead(flipped, artifact))
-    // A chunk's eight bytes of hash and its codec bit are held by the core key, not by the tree.
+    // The core key covers a chunk's 8-byte hash and codec bit; the tree digest does not.
     if (code === null) accepted += 1
     else if (!known.includes(code)) t.fail(code)
   }
@@ -100,14 +101,14 @@ test('the core key of a committed tree is the same on every machine', async (t) 
   t.is(
     toHex(treeDigest),
     'c2225daa7e9aaac2b7fdcd3098994bc5312a1f09bdccd15f3e0054f576061bb2',
-    'identity: another one is a change of the format'
+    'a different digest means the format changed'
   )
-  // Other bytes of brotli are another encoder id: such a machine seeds less, and refuses nothing.
+  // Different brotli output is a different encoder id: such a host seeds less but rejects nothing.
   t.is(toHex(core.key), 'c724bee9a876bb08383efd8fed6f28c28e8e34f17dbeceb21f84eca80a1e793e')
   t.alike([core.blocks, core.bytes], [9, 252_866])
 })
 
-test('a file that changes between the two passes ends the packing', async (t) => {
+test('packing fails if a file changes between the two passes', async (t) => {
   const folder = await writeTree(await t.tmp(), { a: prose(100_000), b: 'two' })
   const pack = await packTree(disk, folder)
   await writeFile(`${folder}/a`, prose(100_000, 8))

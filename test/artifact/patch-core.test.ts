@@ -1,3 +1,4 @@
+/** Tests patch cores, their index and download route selection. */
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { packTree } from '../../lib/artifact/pack.ts'
@@ -9,7 +10,7 @@ import { isOtaError } from '../../lib/base/errors.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, noise, prose, writeTree, type Spec } from './trees.ts'
 
-async function packOf(t: TestContext, spec: Spec) {
+async function packSpec(t: TestContext, spec: Spec) {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)
   const pack = await packTree(disk, folder, 'linux-x64')
   return { folder, pack, manifest: pack.manifest }
@@ -18,33 +19,33 @@ async function packOf(t: TestContext, spec: Spec) {
 function release(version: number): Spec {
   const program = prose(300_000).slice()
   for (let at = version * 37; at < program.length; at += 9_001) program[at] = 90 - version
-  // nearly the same again: chunks do not see that, a stream over the whole tree does
+  // A near-duplicate, which chunking misses but a solid stream compresses.
   const twin = concat([program.subarray(5), program.subarray(0, 5)])
   return { program: { exec: program }, twin, 'doc/readme': `version ${version}\n` }
 }
 
-test('a patch core serves the last releases and those who have nothing', async (t) => {
-  const old = [await packOf(t, release(2)), await packOf(t, release(1))]
-  const now = await packOf(t, release(3))
-  const made = await packPatches(disk, {
+test('a patch core serves recent releases and first installs', async (t) => {
+  const old = [await packSpec(t, release(2)), await packSpec(t, release(1))]
+  const now = await packSpec(t, release(3))
+  const patches = await packPatches(disk, {
     to: { folder: now.folder, pack: now.pack, platform: 'linux-x64' },
     bases: old,
     scratch: join(await t.tmp(), 'scratch')
   })
-  if (made === null) return t.fail('it pays')
+  if (patches === null) return t.fail('expected a patch core')
   const blocks: Bytes[] = []
-  for await (const block of made.blocks()) blocks.push(block)
-  t.is(blocks.length, made.core.blocks)
+  for await (const block of patches.blocks()) blocks.push(block)
+  t.is(blocks.length, patches.core.blocks)
   t.is(
     blocks.reduce((sum, { byteLength }) => sum + byteLength, 0),
-    made.core.bytes
+    patches.core.bytes
   )
-  const items = decodeIndex(blocks[0] ?? new Uint8Array(0), made.core.blocks)
+  const items = decodeIndex(blocks[0] ?? new Uint8Array(0), patches.core.blocks)
   t.alike(
     items.map(({ kind }) => kind),
     ['patch', 'patch', 'solid']
   )
-  for (const [index, cost] of made.costs.entries()) {
+  for (const [index, cost] of patches.costs.entries()) {
     t.ok(equal(cost.treeDigest, old[index]?.pack.treeDigest ?? new Uint8Array(32)))
     t.ok(
       (cost.patchBytes ?? Infinity) < cost.chunkBytes / 10,
@@ -53,9 +54,9 @@ test('a patch core serves the last releases and those who have nothing', async (
   }
 })
 
-test('what no patch shrinks is listed with its price, and alone makes no core', async (t) => {
-  const old = await packOf(t, { blob: noise(200_000, 5) })
-  const now = await packOf(t, { blob: noise(200_000, 6) })
+test('no patch core is made when patches save nothing', async (t) => {
+  const old = await packSpec(t, { blob: noise(200_000, 5) })
+  const now = await packSpec(t, { blob: noise(200_000, 6) })
   const options = {
     to: { folder: now.folder, pack: now.pack, platform: 'linux-x64' },
     bases: [old],
@@ -79,7 +80,7 @@ function artifact(n: number): Artifact {
   return { ...artifactOf({ ...pack, core } as never), tree: core }
 }
 
-test('the cheapest way comes first, and chunks are always among them', (t) => {
+test('routes are sorted by cost and always include chunks', (t) => {
   const solid: IndexItem = { kind: 'solid', place: place(2, 700_000, 27) }
   const items = [patchFrom(1, 9_000), solid]
   const base = { artifact: artifact(3), items, local: [digest(1)], others: [], lgwinMax: 27 }
@@ -90,7 +91,7 @@ test('the cheapest way comes first, and chunks are always among them', (t) => {
   t.alike(
     routesOf({ ...base, local: [] }).map(({ tag }) => tag),
     ['solid', 'chunks'],
-    'who has nothing takes the solid stream'
+    'a first install prefers the solid stream'
   )
   t.alike(
     routesOf({ ...base, local: [], lgwinMax: 24 }).map(({ tag }) => tag),
@@ -114,12 +115,12 @@ const input = (last: number) => ({
   lgwinMax: 24
 })
 
-test('patches in a row are a way, at most four of them', (t) => {
+test('up to four patches can be chained', (t) => {
   const [chain] = routesOf(input(5))
   if (chain?.tag !== 'chain') return t.fail('a chain of four is cheapest')
   t.is(chain.steps.length, 4)
   t.alike(
-    chain.steps.map((one) => one.artifact.treeDigest[0]),
+    chain.steps.map((link) => link.artifact.treeDigest[0]),
     [2, 3, 4, 5]
   )
   t.is(chain.cost, 14_000 + 4 * 350)
@@ -129,7 +130,7 @@ test('patches in a row are a way, at most four of them', (t) => {
   )
 })
 
-test('S34 an index that is not strict is refused', (t) => {
+test('S34 a malformed index is rejected', (t) => {
   const good = encodeIndex([patchFrom(1, 300_000), { kind: 'solid', place: place(3, 5) }])
   t.is(decodeIndex(good, 4).length, 2)
   const cases: [string, Bytes, number][] = [
@@ -141,12 +142,12 @@ test('S34 an index that is not strict is refused', (t) => {
     ['no item', encodeIndex([]), 1],
     ['ten items', encodeIndex(Array.from({ length: 10 }, (_, i) => patchFrom(1, 10, i + 1))), 11]
   ]
-  for (const [what, bytes, blocks] of cases) {
+  for (const [label, bytes, blocks] of cases) {
     try {
       decodeIndex(bytes, blocks)
-      t.fail(what)
+      t.fail(label)
     } catch (error) {
-      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), what)
+      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), label)
     }
   }
   for (let cut = 0; cut < good.byteLength; cut += 1) {

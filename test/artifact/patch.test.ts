@@ -1,3 +1,4 @@
+/** Tests creating and applying binary patches. */
 import { join } from 'node:path'
 import * as fc from 'fast-check'
 import test, { type TestContext } from 'brittle'
@@ -21,11 +22,11 @@ import { disk, noise, prose, writeTree, type Spec } from './trees.ts'
 
 const small = fc.uint8Array({ maxLength: 60, max: 3 })
 
-test('suffixes are sorted, all or every second, whatever the text', (t) => {
+test('suffix arrays are sorted for steps 1 and 2', (t) => {
   fc.assert(
     fc.property(small, fc.constantFrom(1, 2), (text, step) => {
       const order = [...suffixArray(text, step)]
-      // a last odd byte is no part of pairs
+      // Step 2 ignores a trailing odd byte.
       const sorted = text.subarray(0, text.length - (text.length % step))
       const plain = [...sorted.keys()]
         .filter((at) => at % step === 0)
@@ -37,16 +38,16 @@ test('suffixes are sorted, all or every second, whatever the text', (t) => {
   t.pass('500 texts of four symbols')
 })
 
-test('the longest match is the longest', (t) => {
+test('the longest match agrees with a brute-force search', (t) => {
   fc.assert(
     fc.property(small, fc.uint8Array({ minLength: 1, maxLength: 30, max: 3 }), (source, target) => {
       const matches = new Matches(source, target, suffixArray(source))
       return [...target.keys()].every((k) => {
-        let most = 0
+        let max = 0
         for (let at = 0; at < source.length; at += 1)
-          most = Math.max(most, common(source, at, target, k))
+          max = Math.max(max, matchLength(source, at, target, k))
         const found = matches.size(k)
-        return found === most && (found === 0 || common(source, matches.at(k), target, k) === found)
+        return found === max && (found === 0 || matchLength(source, matches.at(k), target, k) === found)
       })
     }),
     { numRuns: 300 }
@@ -54,7 +55,7 @@ test('the longest match is the longest', (t) => {
   t.pass('300 pairs')
 })
 
-function common(source: Bytes, at: number, target: Bytes, k: number): number {
+function matchLength(source: Bytes, at: number, target: Bytes, k: number): number {
   let same = 0
   while (at + same < source.length && k + same < target.length) {
     if (source[at + same] !== target[k + same]) break
@@ -91,7 +92,7 @@ test('ops make the target from the source, whatever the threshold', async (t) =>
   t.pass('200 pairs, three ways')
 })
 
-test('zeros with a few spoiled bytes do not cost their square', (t) => {
+test('aligning long runs of zeros is not quadratic', (t) => {
   const source = new Uint8Array(40_000)
   const target = source.slice()
   for (const at of [3, 9_000, 17_001, 25_500, 39_999]) target[at] = 7
@@ -99,11 +100,11 @@ test('zeros with a few spoiled bytes do not cost their square', (t) => {
   t.ok(parse(matches, 8).length < 200, 'the parse ends, and with few ops')
 })
 
-test('the example of the format gives exactly these bytes', async (t) => {
+test('the format example encodes to the expected bytes', async (t) => {
   const run = { exec: '#!/bin/sh\necho one two three four five six\n' }
   const then = { exec: '#!/bin/sh\necho one two THREE four five six seven\n' }
-  const old = await treeOf(t, { 'bin/run': run, keep: 'same\n' })
-  const now = await treeOf(t, { 'bin/run': then, keep: 'same\n' })
+  const old = await createTree(t, { 'bin/run': run, keep: 'same\n' })
+  const now = await createTree(t, { 'bin/run': then, keep: 'same\n' })
   const delta = encodeDelta(old.manifest, now.manifest)
   t.is(toHex(delta.bytes), '020c04')
   t.is(
@@ -125,7 +126,7 @@ test('windows cover the target in order and stay within their bound', (t) => {
     maxLength: 12
   })
   fc.assert(
-    fc.property(sizes, fc.integer({ min: 40, max: 400 }), (pairs, most) => {
+    fc.property(sizes, fc.integer({ min: 40, max: 400 }), (pairs, max) => {
       let [target, source] = [0, 0]
       const pieces = pairs.map(([size, partner]) => {
         const piece = {
@@ -136,13 +137,13 @@ test('windows cover the target in order and stay within their bound', (t) => {
         source += partner ?? 0
         return piece
       })
-      const windows = windowsOf(pieces, source, most)
+      const windows = windowsOf(pieces, source, max)
       let at = 0
       for (const window of windows) {
         if (window.target.start !== at || window.target.end <= at) return false
-        if (window.target.end - at > most) return false
+        if (window.target.end - at > max) return false
         const { start, end } = window.source
-        if (start < 0 || end > source || end - start > most) return false
+        if (start < 0 || end > source || end - start > max) return false
         at = window.target.end
       }
       return at === target
@@ -160,7 +161,7 @@ interface Tree {
   readonly artifact: Artifact
 }
 
-async function treeOf(t: Tmp, spec: Spec): Promise<Tree> {
+async function createTree(t: Tmp, spec: Spec): Promise<Tree> {
   const folder = await writeTree(join(await t.tmp(), 'tree'), spec)
   const bytes = encodeManifest(await scanTree(disk, folder))
   const manifest = decodeManifest(bytes)
@@ -208,7 +209,7 @@ function changed(bytes: Bytes): Bytes {
   return concat([fromText('a new first line\n'), next.subarray(0, 20_000), next.subarray(20_500)])
 }
 
-async function patchOf(from: Tree | null, to: Tree, memoryBytes?: number): Promise<Bytes> {
+async function createPatch(from: Tree | null, to: Tree, memoryBytes?: number): Promise<Bytes> {
   const options = memoryBytes === undefined ? {} : { memoryBytes }
   const patch = await makePatch(disk, from, to, options)
   if (patch === null) throw new Error('no patch could be made')
@@ -228,34 +229,34 @@ async function unpack(t: Tmp, patch: Bytes, from: Tree | null, to: Tree): Promis
   return into
 }
 
-test('a patch gives the new tree, from the old one and from nothing', async (t) => {
-  const [old, now] = [await treeOf(t, oldSpec), await treeOf(t, newSpec)]
-  const patch = await patchOf(old, now)
+test('patches and solid streams reproduce the new tree', async (t) => {
+  const [old, now] = [await createTree(t, oldSpec), await createTree(t, newSpec)]
+  const patch = await createPatch(old, now)
   await verifyTree(disk, await unpack(t, patch, old, now), now.artifact, now.manifest)
-  const solid = await patchOf(null, now)
+  const solid = await createPatch(null, now)
   await verifyTree(disk, await unpack(t, solid, null, now), now.artifact, now.manifest)
   t.ok(patch.byteLength < solid.byteLength / 3, `${patch.byteLength} of ${solid.byteLength} bytes`)
-  const back = await patchOf(now, old)
+  const back = await createPatch(now, old)
   await verifyTree(disk, await unpack(t, back, now, old), old.artifact, old.manifest)
 })
 
 test('a patch of equal trees carries no content', async (t) => {
-  const old = await treeOf(t, oldSpec)
-  const patch = await patchOf(old, old)
+  const old = await createTree(t, oldSpec)
+  const patch = await createPatch(old, old)
   t.ok(patch.byteLength < 64, `${patch.byteLength} bytes`)
   await verifyTree(disk, await unpack(t, patch, old, old), old.artifact, old.manifest)
 })
 
 test('a patch in many windows gives the same tree', async (t) => {
   const [old, now] = [
-    await treeOf(t, { one: prose(900_000), two: prose(700_000, 3), three: 'x' }),
-    await treeOf(t, { one: changed(prose(900_000)), two: changed(prose(700_000, 3)), four: 'y' })
+    await createTree(t, { one: prose(900_000), two: prose(700_000, 3), three: 'x' }),
+    await createTree(t, { one: changed(prose(900_000)), two: changed(prose(700_000, 3)), four: 'y' })
   ]
-  const patch = await patchOf(old, now, 26 * 1024 * 1024)
+  const patch = await createPatch(old, now, 26 * 1024 * 1024)
   await verifyTree(disk, await unpack(t, patch, old, now), now.artifact, now.manifest)
   t.ok(patch.byteLength < 40_000, `${patch.byteLength} bytes`)
   try {
-    await patchOf(old, now, 1_000_000)
+    await createPatch(old, now, 1_000_000)
     t.fail('too little memory for any window is refused')
   } catch (error) {
     t.ok(isOtaError(error, 'USAGE'), 'too little memory for any window is refused')
@@ -263,10 +264,10 @@ test('a patch in many windows gives the same tree', async (t) => {
 })
 
 test('S34 a hostile patch is refused, leaves nothing, and never gives another tree', async (t) => {
-  const [old, now] = [await treeOf(t, oldSpec), await treeOf(t, newSpec)]
-  const patch = await patchOf(old, now)
+  const [old, now] = [await createTree(t, oldSpec), await createTree(t, newSpec)]
+  const patch = await createPatch(old, now)
   const codes = new Map<string, number>()
-  const refused = async (bytes: Bytes, from: Tree | null, to: Tree): Promise<void> => {
+  const tryPatch = async (bytes: Bytes, from: Tree | null, to: Tree): Promise<void> => {
     try {
       await verifyTree(disk, await unpack(t, bytes, from, to), to.artifact, to.manifest)
       codes.set('same tree', (codes.get('same tree') ?? 0) + 1)
@@ -275,33 +276,33 @@ test('S34 a hostile patch is refused, leaves nothing, and never gives another tr
       codes.set(error.code, (codes.get(error.code) ?? 0) + 1)
     }
   }
-  await refused(patch, old, old)
-  await refused(patch, now, now)
-  await refused(patch, null, now)
-  await refused(concat([patch, Uint8Array.of(0)]), old, now)
+  await tryPatch(patch, old, old)
+  await tryPatch(patch, now, now)
+  await tryPatch(patch, null, now)
+  await tryPatch(concat([patch, Uint8Array.of(0)]), old, now)
   for (let cut = 1; cut < patch.byteLength; cut = Math.ceil(cut * 1.7)) {
-    await refused(patch.subarray(0, cut), old, now)
+    await tryPatch(patch.subarray(0, cut), old, now)
   }
   for (let i = 0; i < 150; i += 1) {
-    const spoiled = patch.slice()
+    const corrupted = patch.slice()
     const at = i < 100 ? i : Math.floor((i / 150) * patch.byteLength)
-    spoiled[at] = (spoiled[at] ?? 0) ^ (1 << (i % 8))
-    await refused(spoiled, old, now)
+    corrupted[at] = (corrupted[at] ?? 0) ^ (1 << (i % 8))
+    await tryPatch(corrupted, old, now)
   }
   t.comment([...codes].map(([code, count]) => `${code} ${count}`).join(', '))
   const allowed = ['PATCH_FAILED', 'BAD_TREE', 'HASH_MISMATCH', 'same tree']
   t.alike(
     [...codes.keys()].filter((code) => !allowed.includes(code)),
     [],
-    'refused by name'
+    'only expected error codes'
   )
   t.ok((codes.get('PATCH_FAILED') ?? 0) > 20)
-  t.ok((codes.get('same tree') ?? 0) < 10, 'only bits that no reader looks at')
+  t.ok((codes.get('same tree') ?? 0) < 10, 'only unused bits can change')
 })
 
-test('S34 a base that was damaged is noticed before anything is made from it', async (t) => {
-  const [old, now] = [await treeOf(t, oldSpec), await treeOf(t, newSpec)]
-  const patch = await patchOf(old, now)
+test('S34 a corrupt base tree is detected before use', async (t) => {
+  const [old, now] = [await createTree(t, oldSpec), await createTree(t, newSpec)]
+  const patch = await createPatch(old, now)
   await writeTree(old.folder, { 'a/edited': prose(70_000, 99) })
   try {
     await unpack(t, patch, old, now)
@@ -334,19 +335,19 @@ test('S34 a window that copies from outside, loops or leaves bytes over is refus
       }
     ]
   ]
-  for (const [what, part] of cases) {
+  for (const [label, part] of cases) {
     const streams = { control: none, zeros: none, differences: none, extra: none, ...part }
     try {
-      await apply(source, what === 'copies past its source' ? 101 : 2, streams)
-      t.fail(what)
+      await apply(source, label === 'copies past its source' ? 101 : 2, streams)
+      t.fail(label)
     } catch (error) {
-      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), what)
+      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), label)
     }
   }
 })
 
-test('a tree delta that is not strict is refused', async (t) => {
-  const old = await treeOf(t, { a: 'a', b: 'b', c: { link: 'a' } })
+test('a malformed tree delta is rejected', async (t) => {
+  const old = await createTree(t, { a: 'a', b: 'b', c: { link: 'a' } })
   const cases: Record<string, string> = {
     'entries left over': '04',
     'more than there are': '10',
@@ -357,12 +358,12 @@ test('a tree delta that is not strict is refused', async (t) => {
     'a copy of a link': '0c03000001640206',
     'an unknown type': '0c0304000164'
   }
-  for (const [what, hex] of Object.entries(cases)) {
+  for (const [label, hex] of Object.entries(cases)) {
     try {
       decodeDelta(Uint8Array.from(Buffer.from(hex, 'hex')), old.manifest)
-      t.fail(what)
+      t.fail(label)
     } catch (error) {
-      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), what)
+      t.ok(isOtaError(error, 'PATCH_FAILED') || isOtaError(error, 'BAD_TREE'), label)
     }
   }
 })

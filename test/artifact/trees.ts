@@ -1,3 +1,4 @@
+/** Helpers that create and pack file trees for tests. */
 import { chmod, mkdir, symlink, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { packTree, type Pack } from '../../lib/artifact/pack.ts'
@@ -6,7 +7,7 @@ import type { Disk } from '../../lib/base/ports.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import type { Artifact } from '../../lib/records/authority/release.ts'
 
-/** A tree as a test writes it: text or bytes, `exec`, a link, or an empty folder. */
+/** Maps each path to file content, an executable, a symlink or null (an empty folder). */
 export type Spec = Readonly<
   Record<string, string | Bytes | { exec: string | Bytes } | { link: string } | null>
 >
@@ -15,21 +16,21 @@ export const disk: Disk = realDisk()
 
 export async function writeTree(folder: string, spec: Spec): Promise<string> {
   await mkdir(folder, { recursive: true })
-  for (const [path, what] of Object.entries(spec)) {
+  for (const [path, entry] of Object.entries(spec)) {
     const at = join(folder, path)
     await mkdir(dirname(at), { recursive: true })
-    if (what === null) await mkdir(at, { recursive: true })
-    else if (typeof what === 'string' || what instanceof Uint8Array) await writeFile(at, what)
-    else if ('link' in what) await symlink(what.link, at)
+    if (entry === null) await mkdir(at, { recursive: true })
+    else if (typeof entry === 'string' || entry instanceof Uint8Array) await writeFile(at, entry)
+    else if ('link' in entry) await symlink(entry.link, at)
     else {
-      await writeFile(at, what.exec)
+      await writeFile(at, entry.exec)
       await chmod(at, 0o755)
     }
   }
   return folder
 }
 
-/** Bytes that no coder makes smaller, the same on every run. */
+/** Deterministic incompressible bytes. */
 export function noise(size: number, seed = 1): Bytes {
   const bytes = new Uint8Array(size)
   let x = seed
@@ -42,7 +43,7 @@ export function noise(size: number, seed = 1): Bytes {
   return bytes
 }
 
-/** Text-like bytes: they shrink, and cut by content. */
+/** Deterministic, compressible, text-like bytes. */
 export function prose(size: number, seed = 7): Bytes {
   const words = noise(size, seed)
   return words.map((byte) => 97 + (byte % 9))
@@ -74,10 +75,10 @@ export async function packFolder(folder: string): Promise<Packed> {
   return { pack, artifact: artifactOf(pack), blocks, readBlock: async (i) => blocks[i]! }
 }
 
-/** The code of the refusal, or null if there was none. */
-export async function codeOf(deed: Promise<unknown>): Promise<string | null> {
+/** Returns the error code the promise rejects with, or null if it resolves. */
+export async function codeOf(promise: Promise<unknown>): Promise<string | null> {
   try {
-    await deed
+    await promise
     return null
   } catch (error) {
     return error instanceof Error && 'code' in error ? String(error.code) : String(error)

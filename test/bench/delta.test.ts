@@ -1,3 +1,4 @@
+/** Tests the delta benchmark's helpers and nearest-match selection. */
 import * as fc from 'fast-check'
 import test from 'brittle'
 import { Matches } from '../../lib/artifact/patch/match.ts'
@@ -22,21 +23,21 @@ test('pairs are named by their id, or as two versions from a registry', (t) => {
       ['debian', 'libssl3', '3.0.1-1~u2', '3.0.2-1']
     ]
   )
-  t.is(pairsFor([], false).length, 4, 'a quick set unless told')
+  t.is(pairsFor([], false).length, 4, 'defaults to the quick set')
   t.is(pairsFor([], true), known)
-  for (const word of ['P99', 'a@1', 'a@1..', '1..2']) {
+  for (const arg of ['P99', 'a@1', 'a@1..', '1..2']) {
     try {
-      pairsFor([word], false)
-      t.fail(`${word} was taken`)
+      pairsFor([arg], false)
+      t.fail(`${arg} was taken`)
     } catch (error) {
-      t.ok(isOtaError(error, 'USAGE'), `${word} is refused`)
+      t.ok(isOtaError(error, 'USAGE'), `${arg} is refused`)
     }
   }
 })
 
-/** A pair of which everything was measured, with these patch bytes. */
+/** A result row with the given patch size. */
 function row(id: string, patchBytes: number): Row {
-  const pair = known.find((one) => one.id === id)
+  const pair = known.find((entry) => entry.id === id)
   if (pair === undefined) throw new Error(id)
   const yard = { tar: 2e6, zstd: 8e5, zstdLevel: 19, dedupe: 8e5, xdelta: null }
   const others = { patchFrom: 331_974, bsdiff: 336_501 }
@@ -59,7 +60,7 @@ function row(id: string, patchBytes: number): Row {
 }
 
 const verdict = (rows: readonly Row[], id: string): boolean | null | undefined =>
-  judge(rows).find((one) => one.id === id)?.isMet
+  judge(rows).find((entry) => entry.id === id)?.isMet
 
 test('a target is met, not met, or not measured', (t) => {
   t.is(bestOther(row('P5', 1))?.name, 'HDiffPatch')
@@ -83,16 +84,16 @@ test('a target is met, not met, or not measured', (t) => {
   )
   t.is(verdict([row('P5', 270_000)], 'T3'), true)
   t.is(verdict([row('P5', 320_000)], 'T3'), false, 'more than 1.10 of the best')
-  t.is(verdict([row('P5', 270_000)], 'T4'), null, 'a pair of the list shows nothing of others')
+  t.is(verdict([row('P5', 270_000)], 'T4'), null, 'listed pairs do not count')
   t.is(verdict([row('P5', 270_000)], 'T6'), null, 'nothing was fetched')
-  const [one] = [row('P5', 270_000)]
-  t.is(verdict([one], 'T13'), true)
+  const [entry] = [row('P5', 270_000)]
+  t.is(verdict([entry], 'T13'), true)
   const other = { digest: 'd', key: 'other', node: 'v24' }
-  t.is(verdict([{ ...one, identities: [...one.identities, other] }], 'T13'), false)
+  t.is(verdict([{ ...entry, identities: [...entry.identities, other] }], 'T13'), false)
   t.is(judge([]).length, 7)
   t.ok(
     judge([]).every(({ isMet }) => isMet === null),
-    'without a pair nothing is said'
+    'no verdicts without results'
   )
 })
 
@@ -116,7 +117,7 @@ test('a table keeps its columns', (t) => {
   t.is(geometricMean([2, 8]).toFixed(6), '4.000000')
 })
 
-test('of equal matches the near one is taken', (t) => {
+test('the nearest of equally long matches is chosen', (t) => {
   const [phrase, gap] = [noise(40, 3), noise(5_000, 4)]
   const source = concat([phrase, gap, phrase, gap, phrase])
   const matches = new Matches(source, phrase, suffixArray(source))
@@ -129,7 +130,7 @@ test('of equal matches the near one is taken', (t) => {
   }
 })
 
-test('the near match is a longest one, and however far ones are priced the target is made', (t) => {
+test('the nearest match is maximal, and ops cover the target at any distance cost', (t) => {
   const text = fc.uint8Array({ minLength: 1, maxLength: 200, max: 3 })
   fc.assert(
     fc.property(text, text, fc.nat(220), (source, target, wanted) => {

@@ -19,16 +19,15 @@ import { tools } from './delta/yardsticks.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * What an update costs, on releases of others, beside other tools:
+ * Compares update sizes with other delta tools on third-party releases.
  *
  *   npm run bench:delta [-- --pairs P1,P5 | name@old..new ... | --all] [--patch-only]
  *                         [--rows FILE]
  *
- * Both releases are fetched from their registry, A is published and B after it with patches through
- * the real code, and a node on A fetches B over a real connection of two stores. A target that is
- * bytes is claimed: one that is missed ends the run with 1. Speeds and memory depend on the machine
- * and are only shown. `--all` takes about half an hour; `--patch-only` leaves the fetching out, and
- * `--rows` keeps what was measured: a run that was broken off goes on, and the figures stay.
+ * Downloads releases A and B, publishes both, and has a node on A fetch B between two real stores.
+ * Exits with 1 if a size target is missed. Speed and memory depend on the machine and are only
+ * reported. `--all` takes about half an hour, `--patch-only` skips the fetch, and `--rows` saves
+ * results so that an interrupted run can resume.
  */
 const options = {
   pairs: { type: 'string' },
@@ -37,47 +36,47 @@ const options = {
   rows: { type: 'string' }
 } as const
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
-interface Asked {
+interface Options {
   readonly pairs: readonly Pair[]
   readonly isPatchOnly: boolean
-  /** A line of JSON for each pair. */
+  /** Results file, one JSON line per pair. */
   readonly file: string | null
 }
 
-function askedPairs(): Asked {
+function parseOptions(): Options {
   const { values, positionals } = readFlags({ options, allowPositionals: true })
-  const words = [...(values.pairs?.split(',') ?? []), ...positionals]
-  const pairs = pairsFor(words, values.all)
+  const specs = [...(values.pairs?.split(',') ?? []), ...positionals]
+  const pairs = pairsFor(specs, values.all)
   return { pairs, isPatchOnly: values['patch-only'], file: values.rows ?? null }
 }
 
-/** What a run before this one measured. */
-function keptRows(file: string | null): readonly Row[] {
+/** Loads the results of earlier runs. */
+function loadRows(file: string | null): readonly Row[] {
   if (file === null || !existsSync(file)) return []
   return readFileSync(file, 'utf8').split('\n').flatMap(parseRow)
 }
 
 async function bench(): Promise<void> {
-  const { pairs, isPatchOnly, file } = askedPairs()
-  const kept = keptRows(file)
+  const { pairs, isPatchOnly, file } = parseOptions()
+  const saved = loadRows(file)
   const absent = tools.filter((name) => !isInstalled(name))
-  if (absent.length > 0) say(`not installed, so not compared: ${absent.join(', ')}`)
+  if (absent.length > 0) print(`not installed, so not compared: ${absent.join(', ')}`)
   without(absent)
-  say(`releases and the figures of other tools are kept in ${cacheFolder}`)
+  print(`releases and baseline results are cached in ${cacheFolder}`)
   const rows: Row[] = []
   for (const pair of pairs) {
-    say(`${pair.id}: ${pair.name} ${pair.old} -> ${pair.now} ...`)
-    const isIt = (one: Row): boolean =>
-      isDeepStrictEqual(one.pair, pair) && (isPatchOnly || one.published !== null)
-    const known = kept.find(isIt)
+    print(`${pair.id}: ${pair.name} ${pair.old} -> ${pair.now} ...`)
+    const matchesPair = (candidate: Row): boolean =>
+      isDeepStrictEqual(candidate.pair, pair) && (isPatchOnly || candidate.published !== null)
+    const known = saved.find(matchesPair)
     const row = known ?? (await measure(pair, { isPatchOnly }))
     if (typeof row === 'string') {
-      say(`${pair.id}: skipped, ${row}`)
-      // The others are measured all the same; what is missing is no success.
+      print(`${pair.id}: skipped, ${row}`)
+      // Measure the remaining pairs, but fail the run.
       process.exitCode = 1
     } else {
       rows.push(row)
@@ -88,15 +87,15 @@ async function bench(): Promise<void> {
 }
 
 function report(rows: readonly Row[]): void {
-  const judged = judge(rows)
+  const results = judge(rows)
   const parts = [bytesTable(rows), ratioTable(rows)]
   if (rows.some(({ published }) => published !== null)) parts.push(wireTable(rows))
-  parts.push(costTable(rows), speedTable(rows), overheadTable(rows), targetTable(judged))
-  for (const part of parts) say(`\n${part}`)
-  say('\n* HDiffPatch is in no package here: bytes measured once, for the pairs of the list')
-  say('fetched: everything a node on A received, with handshake, proofs, index and headers')
-  const missed = judged.filter(({ isMet }) => isMet === false)
-  if (missed.length > 0) say(`claimed and missed: ${missed.map(({ id }) => id).join(', ')}`)
+  parts.push(costTable(rows), speedTable(rows), overheadTable(rows), targetTable(results))
+  for (const part of parts) print(`\n${part}`)
+  print('\n* HDiffPatch is not run: its sizes were recorded once for the listed pairs')
+  print('fetched: everything a node on A received, with handshake, proofs, index and headers')
+  const missed = results.filter(({ isMet }) => isMet === false)
+  if (missed.length > 0) print(`targets missed: ${missed.map(({ id }) => id).join(', ')}`)
   if (missed.length > 0) process.exitCode = 1
 }
 
@@ -104,6 +103,6 @@ try {
   await bench()
 } catch (error) {
   if (!isOtaError(error, 'USAGE')) throw error
-  say(`error: ${error.message}`)
+  print(`error: ${error.message}`)
   process.exitCode = 2
 }

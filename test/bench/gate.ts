@@ -1,12 +1,11 @@
 /**
- * The gate against other judges: good releases (false halts) and bad ones (halted, and how many
- * were exposed), on tables of draws. Same seeds, same tables.
+ * Compares the gate with other canary analyses on seeded random rollouts: false halts of good
+ * releases, and detection and exposure of bad ones.
  *
  *   npm run bench:gate -- [--runs 1000] [--cell good/3000] [--rows FILE]
  *
- * `--cell` plays only rows whose name contains it, `operators` those who collude, `history`
- * what it would do to the gate. With `--rows` each row is written down as it is finished, and the
- * next start goes on from there.
+ * `--cell` filters rows by name; `operators` selects the collusion table and `history` the
+ * historical-controls table. `--rows` saves finished rows so that a run can resume.
  */
 import { cells, everyJudge, playCell, type Cell, type Outcome } from './gate/cells.ts'
 import { days, playDay } from './gate/history.ts'
@@ -23,11 +22,11 @@ const { values } = readFlags({
   }
 })
 const runs = Number(values.runs)
-if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs ${values.runs} is no number`)
+if (!Number.isSafeInteger(runs) || runs < 1) throw new Error(`--runs must be a positive integer, got ${values.runs}`)
 const others: readonly string[] = ['operators', 'history']
 const chosen = cells.filter(({ id }) => id.includes(values.cell))
 if (chosen.length === 0 && !others.includes(values.cell))
-  throw new Error(`no row is called "${values.cell}"`)
+  throw new Error(`no row matches "${values.cell}"`)
 
 const headings: Readonly<Record<string, string>> = {
   good: 'good releases: halted %, stalled %',
@@ -35,10 +34,10 @@ const headings: Readonly<Record<string, string>> = {
   trouble: 'good releases whose restart adds failures, or whose treated nodes lie: as above'
 }
 const missed: string[] = []
-const say = (line: string): void => void process.stdout.write(`${line}\n`)
+const print = (line: string): void => void process.stdout.write(`${line}\n`)
 const share = (count: number): string => `${Number(((100 * count) / runs).toFixed(1))}`
 
-/** What the design promises: docs/gate.md 13. */
+/** Checks the targets for false halts and exposure. */
 function check({ id, nodes }: Cell, { halted, exposed }: Outcome): void {
   const isGood = id.startsWith('good/')
   if (isGood && halted > runs / 100) missed.push(`${id}: ${share(halted)} % of them were halted`)
@@ -46,7 +45,7 @@ function check({ id, nodes }: Cell, { halted, exposed }: Outcome): void {
   if (isPromised && exposed > 10) missed.push(`${id}: stopped at ${exposed} %`)
 }
 
-function lineOf(cell: Cell, outcomes: Readonly<Record<string, Outcome>>): string {
+function formatRow(cell: Cell, outcomes: Readonly<Record<string, Outcome>>): string {
   const isBad = cell.id.startsWith('bad/')
   const texts = cell.judges.map((name) => {
     const { halted, stalled, exposed } = outcomes[name] ?? { halted: 0, stalled: 0, exposed: 0 }
@@ -58,53 +57,53 @@ function lineOf(cell: Cell, outcomes: Readonly<Record<string, Outcome>>): string
 }
 
 const rows = await Rows.open(values.rows ?? null, runs)
-say(`${runs} runs a row; plan short below 2,000 nodes, else standard; defaults of the product`)
+print(`${runs} runs per row; default settings; plan short below 2,000 nodes, else standard`)
 let table = ''
 for (const cell of chosen) {
   const [kind = ''] = cell.id.split('/')
   if (kind !== table) {
     const names = kind === 'trouble' ? everyJudge.slice(0, 1) : everyJudge
-    say(`\n${headings[kind] ?? kind}\n| nodes | what | ${names.join(' | ')} |`)
-    say(`| ---: | --- | ${names.map(() => '---: |').join(' ')}`)
+    print(`\n${headings[kind] ?? kind}\n| nodes | what | ${names.join(' | ')} |`)
+    print(`| ---: | --- | ${names.map(() => '---: |').join(' ')}`)
     table = kind
   }
-  const held = rows.get(cell.id)
-  const outcomes = held ?? playCell(cell, runs)
-  if (held === undefined) await rows.add(cell.id, runs, outcomes)
+  const saved = rows.get(cell.id)
+  const outcomes = saved ?? playCell(cell, runs)
+  if (saved === undefined) await rows.add(cell.id, runs, outcomes)
   const ours = outcomes['upswell']
   if (ours !== undefined) check(cell, ours)
-  say(lineOf(cell, outcomes))
+  print(formatRow(cell, outcomes))
 }
 
 if (values.cell === '' || values.cell === 'operators') {
-  say('\na good release at a base of 1 % whose treated nodes lie "failed", by operators:')
-  say('halted % @ median exposed %, 20,000 nodes\n| operators | collude | |\n| --- | --- | ---: |')
-  for (const plot of plots) {
-    const { halted, exposed } = playPlot(plot, { runs: Math.min(runs, 400), base: 0.01 })
-    const size = plot.first > 1 ? ', the first with half of all nodes' : ''
+  print('\ngood release, 1 % base failure rate, colluding operators report false failures:')
+  print('halted % @ median exposed %, 20,000 nodes\n| operators | collude | |\n| --- | --- | ---: |')
+  for (const scenario of plots) {
+    const { halted, exposed } = playPlot(scenario, { runs: Math.min(runs, 400), base: 0.01 })
+    const size = scenario.first > 1 ? ', the first with half of all nodes' : ''
     const ended = halted === 0 ? '0' : `${Number((100 * halted).toFixed(1))}@${exposed}`
-    say(`| ${plot.operators}${size} | ${plot.colluding} | ${ended} |`)
+    print(`| ${scenario.operators}${size} | ${scenario.colluding} | ${ended} |`)
   }
 }
 
 if (values.cell === '' || values.cell === 'history') {
-  say(
+  print(
     '\nif 24 windows from before the release joined the controls: halted % without, and with them'
   )
-  say(`| nodes | ${days.map(({ what }) => what).join(' | ')} |`)
-  say(`| ---: | ${days.map(() => '---:').join(' | ')} |`)
+  print(`| nodes | ${days.map(({ what }) => what).join(' | ')} |`)
+  print(`| ---: | ${days.map(() => '---:').join(' | ')} |`)
   for (const nodes of [200, 500, 1_000, 3_000]) {
     const texts = days.map((day) => {
       const both = playDay(day, nodes, Math.min(runs, 300))
       return both.map((part) => Number((100 * part).toFixed(1))).join(', ')
     })
-    say(`| ${nodes} | ${texts.join(' | ')} |`)
+    print(`| ${nodes} | ${texts.join(' | ')} |`)
   }
 }
 
 const tookMs = verdictMs()
 if (tookMs >= 1) missed.push(`one verdict took ${tookMs.toFixed(3)} ms`)
-say(`\none verdict over 136 blocks: ${tookMs.toFixed(3)} ms (median of 201, one block is new)`)
-for (const text of missed) say(`missed: ${text}`)
-say(missed.length === 0 ? 'all targets met' : `${missed.length} targets were missed`)
+print(`\none verdict over 136 blocks: ${tookMs.toFixed(3)} ms (median of 201, one block is new)`)
+for (const text of missed) print(`missed: ${text}`)
+print(missed.length === 0 ? 'all targets met' : `${missed.length} targets were missed`)
 process.exitCode = missed.length === 0 ? 0 : 1

@@ -18,14 +18,14 @@ import {
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * What a hand-over costs those who are being served:
+ * Measures latency and lost requests during handovers.
  *
  *   npm run bench:handover [-- --count 100] [--exclusive 20] [--rate 300] [--storeRate 100]
  *
- * An open loop of requests, half of them on kept connections, latency from the scheduled instant.
- * Clients use a kept connection again within half of the app's linger: that is the condition of 0.
- * The launcher is a process of its own, driven through the daemon's own hands; no network takes
- * part. Ends with 1 if a request of an overlapped hand-over was lost or anything is left over.
+ * The load is open-loop, half of it on keep-alive connections. Zero loss requires clients to reuse
+ * a connection within half the app's linger time. A real launcher is driven by the daemon's cutover
+ * executor, without a swarm. Exits with 1 if an overlapped handover loses a request or leaks a
+ * descriptor or process.
  */
 const options = {
   count: { type: 'string', default: '100' },
@@ -34,22 +34,22 @@ const options = {
   storeRate: { type: 'string', default: '100' }
 } as const
 
-const calmMs = 5_000
-const rivalRounds = 10
+const baselineMs = 5_000
+const comparisonRounds = 10
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
 function row(name: string, rounds: number, samples: readonly Sample[]): readonly string[] {
-  const lost = samples.filter((one) => one.lost !== null)
-  const times = samples.filter((one) => one.lost === null).map(({ ms }) => ms)
+  const lost = samples.filter((sample) => sample.lost !== null)
+  const times = samples.filter((sample) => sample.lost === null).map(({ ms }) => ms)
   const fresh = lost.filter(({ kept }) => !kept).length
   return [
     name,
     String(rounds),
     `${lost.length} / ${samples.length}`,
-    `${fresh} new, ${lost.length - fresh} kept`,
+    `${fresh} new, ${lost.length - fresh} keep-alive`,
     ...[0.5, 0.99, 1].map((share) => quantile(times, share).toFixed(1))
   ]
 }
@@ -74,7 +74,7 @@ async function storeRounds(hold: boolean, count: number, perSecond: number): Pro
     const outcome = await exclusive(rig, { count, perSecond, hold })
     const { lockMs, pauseMs } = outcome
     const gap = peer.takeGap()
-    say(
+    print(
       `${hold ? 'proxy hold' : 'socket passed, 503 on kept connections'}: lock gap p50 ` +
         `${quantile(lockMs, 0.5).toFixed(0)} max ${quantile(lockMs, 1).toFixed(0)} ms, pause p50 ` +
         `${quantile(pauseMs, 0.5).toFixed(0)} max ${quantile(pauseMs, 1).toFixed(0)} ms, longest ` +
@@ -91,24 +91,24 @@ const [count, exclusiveCount] = [Number(values.count), Number(values.exclusive)]
 const [rate, storeRate] = [Number(values.rate), Number(values.storeRate)]
 
 const rows: (readonly string[])[] = []
-const verdict = await inFolder(async (folder) => {
+const passed = await inFolder(async (folder) => {
   const rig = await openRig(folder, 'steady', { env: { LINGER_MS: String(2 * thinkMs) } })
-  const calm = await undisturbed(rig, calmMs, rate)
-  rows.push(row('no hand-over', 0, calm.samples))
+  const baseline = await undisturbed(rig, baselineMs, rate)
+  rows.push(row('no hand-over', 0, baseline.samples))
   await overlapped(rig, 2, rate)
   const before = leftOver(rig)
   const over = await overlapped(rig, count - (count % 2), rate)
   rows.push(row('overlap, socket passed', over.rounds, over.samples))
   const after = leftOver(rig)
   const back = await takeBacks(rig, Math.min(20, count))
-  say(
-    `warm take-back, SIGKILL to the next answer: p50 ${quantile(back, 0.5).toFixed(1)} ms, p99 ` +
+  print(
+    `warm rollback, SIGKILL to next response: p50 ${quantile(back, 0.5).toFixed(1)} ms, p99 ` +
       `${quantile(back, 0.99).toFixed(1)} ms (${back.length} times)`
   )
   const left = after.descriptors - before.descriptors + after.children - before.children
-  say(`left over after ${over.rounds} hand-overs: ${left} descriptors and processes`)
+  print(`left over after ${over.rounds} hand-overs: ${left} descriptors and processes`)
   await rig.close()
-  const lost = over.samples.filter((one) => one.lost !== null).length
+  const lost = over.samples.filter((sample) => sample.lost !== null).length
   return lost === 0 && left <= 0
 })
 for (const hold of [false, true]) {
@@ -117,12 +117,12 @@ for (const hold of [false, true]) {
   rows.push(row(`exclusive corestore, ${hold ? 'hold' : '503 + close'}`, rounds, samples))
 }
 const nginx = await inFolder(
-  async (folder) => await nginxReload(folder, { count: rivalRounds * 2, perSecond: rate })
+  async (folder) => await nginxReload(folder, { count: comparisonRounds * 2, perSecond: rate })
 )
-if (nginx === null) say('nginx is not installed: no reload beside it')
+if (nginx === null) print('nginx is not installed: not compared')
 else rows.push(row('nginx -s reload', nginx.rounds, nginx.samples))
-const plain = await plainRestart(rivalRounds, rate)
+const plain = await plainRestart(comparisonRounds, rate)
 rows.push(row('plain restart', plain.rounds, plain.samples))
 const head = ['strategy', 'rounds', 'lost / requests', 'which', 'p50 ms', 'p99 ms', 'max ms']
-say(table(head, rows))
-process.exitCode = verdict ? 0 : 1
+print(table(head, rows))
+process.exitCode = passed ? 0 : 1

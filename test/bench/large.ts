@@ -13,15 +13,14 @@ import type { Done, Job } from './large/worker.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * A tree of 10,000 files and 300 MB, published and installed by real code:
+ * Measures publishing and installing a tree of 10,000 files and 300 MB.
  *
  *   npm run bench:large [-- --seed X] [--files N] [--patch-memory MIB] [--quality Q]
  *                         [--keep FOLDER]
  *
- * Every step is a process of its own, so that each has its own peak of memory. What a node does
- * must stay under 250 MB, the process that makes patches under `--patch-memory`; speeds depend on
- * the machine and are only shown. Brotli packs the patches at quality 5 instead of the publisher's
- * 11, which takes a quarter of an hour here and changes nothing of what a node does.
+ * Each step runs in its own process to isolate peak memory. Node steps must stay under 250 MB and
+ * patch creation under `--patch-memory`; speed is only reported. Patches use brotli quality 5,
+ * since the publisher's 11 takes 15 minutes and does not affect the node.
  */
 const { values } = readFlags({
   options: {
@@ -35,14 +34,14 @@ const { values } = readFlags({
 const nodeBytesMax = 250e6
 const memoryBytes = Number(values['patch-memory']) * MIB
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
 function start(job: Job): { readonly child: ChildProcess; readonly done: Promise<Done> } {
   const child = fork(fileURLToPath(new URL('./large/worker.js', import.meta.url)), [], {
     serialization: 'advanced',
-    // as a launcher starts a daemon
+    // Match the daemon's flags and environment.
     execArgv: [...daemonFlags],
     env: { MALLOC_ARENA_MAX: '2', ...process.env }
   })
@@ -54,7 +53,7 @@ function start(job: Job): { readonly child: ChildProcess; readonly done: Promise
   return { child, done }
 }
 
-const faults: string[] = []
+const failures: string[] = []
 
 async function step(name: string, job: Job, bytesMax: number | null): Promise<Done> {
   const done = await start(job).done
@@ -68,48 +67,48 @@ async function step(name: string, job: Job, bytesMax: number | null): Promise<Do
     `${mb.toFixed(0)} MB`.padStart(8),
     bytesMax === null ? '' : peakBytes <= bytesMax ? 'met    ' : 'not met'
   ]
-  say([...columns, ...more].join('  ').trimEnd())
+  print([...columns, ...more].join('  ').trimEnd())
   if (bytesMax !== null && peakBytes > bytesMax) {
-    faults.push(`${name}: ${mb.toFixed(0)} MB where ${(bytesMax / 1e6).toFixed(0)} are the most`)
+    failures.push(`${name}: ${mb.toFixed(0)} MB exceeds ${(bytesMax / 1e6).toFixed(0)} MB`)
   }
   return done
 }
 
-async function bench(top: string): Promise<void> {
-  const [a, b] = [join(top, 'a'), join(top, 'b')]
+async function bench(root: string): Promise<void> {
+  const [a, b] = [join(root, 'a'), join(root, 'b')]
   const files = Number(values.files)
   if (values.keep === undefined || !existsSync(b)) {
     await writeLargeTree(a, { seed: values.seed, files, version: 1 })
     await writeLargeTree(b, { seed: values.seed, files, version: 2 })
   }
-  say(`${'step'.padEnd(34)}  ${'wall'.padStart(9)}  ${'CPU'.padStart(9)}  ${'peak'.padStart(8)}`)
-  await step('a process at rest', { do: 'rest' }, null)
+  print(`${'step'.padEnd(34)}  ${'wall'.padStart(9)}  ${'CPU'.padStart(9)}  ${'peak'.padStart(8)}`)
+  await step('idle process', { do: 'rest' }, null)
   const first = (await step('publisher: pack the first', { do: 'pack', folder: a }, null)).artifact
-  const output = join(top, 'patches')
+  const output = join(root, 'patches')
   const quality = Number(values.quality)
   const patching = { do: 'patch', from: a, to: b, memoryBytes, quality, output } as const
   const second = (await step('publisher: patches', patching, memoryBytes)).artifact
-  assert(first !== undefined && second !== undefined, 'packing gives what is signed')
+  assert(first !== undefined && second !== undefined, 'packing returns an artifact')
   const releases = [
     { folder: a, patches: null, artifact: first },
     { folder: b, patches: output, artifact: second }
   ]
-  const serving = start({ do: 'serve', store: join(top, 'publisher'), releases })
+  const serving = start({ do: 'serve', store: join(root, 'publisher'), releases })
   try {
     const { port = 0 } = await serving.done
-    await node(top, port, { first, second })
+    await runNodeSteps(root, port, { first, second })
   } finally {
     serving.child.kill()
   }
 }
 
-async function node(
-  top: string,
+async function runNodeSteps(
+  root: string,
   port: number,
   { first, second }: Readonly<Record<'first' | 'second', NonNullable<Done['artifact']>>>
 ): Promise<void> {
-  const store = join(top, 'node')
-  const old = join(top, 'op-1')
+  const store = join(root, 'node')
+  const old = join(root, 'op-1')
   const fetching = { do: 'fetch', store, port } as const
   await step(
     'node: fetch all, by chunks',
@@ -117,29 +116,29 @@ async function node(
     nodeBytesMax
   )
   const base = { folder: old, treeDigest: first.treeDigest }
-  const now = join(top, 'op-2')
+  const now = join(root, 'op-2')
   await step(
     'node: fetch and patch',
     { ...fetching, artifact: second, into: now, base },
     nodeBytesMax
   )
   const byChunks = { ...second, patch: null }
-  const other = join(top, 'op-3')
-  const again = { ...fetching, store: join(top, 'node-3'), artifact: byChunks, into: other, base }
+  const other = join(root, 'op-3')
+  const again = { ...fetching, store: join(root, 'node-3'), artifact: byChunks, into: other, base }
   await step('node: fetch what changed, by chunks', again, nodeBytesMax)
-  const solid = { ...fetching, store: join(top, 'node-4'), artifact: second, base: null }
-  await step('node: fetch all, cheapest way', { ...solid, into: join(top, 'op-4') }, nodeBytesMax)
+  const solid = { ...fetching, store: join(root, 'node-4'), artifact: second, base: null }
+  await step('node: fetch all, cheapest way', { ...solid, into: join(root, 'op-4') }, nodeBytesMax)
   const verify = { do: 'verify', artifact: second, folder: now } as const
   await step('node: verify', verify, nodeBytesMax)
   const rebuild = { do: 'rebuild', store, artifact: second, folder: now } as const
-  await step('node: make its core whole', rebuild, nodeBytesMax)
+  await step('node: rebuild core', rebuild, nodeBytesMax)
 }
 
-const top = values.keep ?? (await mkdtemp(join(tmpdir(), 'large-')))
+const root = values.keep ?? (await mkdtemp(join(tmpdir(), 'large-')))
 try {
-  await bench(top)
+  await bench(root)
 } finally {
-  if (values.keep === undefined) await realDisk().remove(top)
+  if (values.keep === undefined) await realDisk().remove(root)
 }
-say(faults.length === 0 ? 'ok' : `not ok: ${faults.join('; ')}`)
-process.exitCode = faults.length === 0 ? 0 : 1
+print(failures.length === 0 ? 'ok' : `not ok: ${failures.join('; ')}`)
+process.exitCode = failures.length === 0 ? 0 : 1

@@ -11,15 +11,14 @@ import { runOurs } from './spread/ours.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * How fast a release spreads when every uplink is narrow, beside one web server and BitTorrent:
+ * Compares release distribution over limited uplinks with one HTTP server and BitTorrent.
  *
  *   npm run bench:spread [-- --receivers 8,16,32] [--mb 20] [--uplink 10] [--only upswell,http]
  *
- * One seed and N receivers, each a process in a network namespace of its own with a capped uplink
- * (Mbit/s); all begin at the same moment, which is worse than the drawn moments of a real release.
- * Needs Linux, root, ip and tc; the namespaces are apart from the host's network. A web server is
- * given a smaller file, for about 20 seconds, and its times are scaled: they grow as the file does.
- * `--only upswell,swarm` compares data connections with the swarm alone.
+ * One seed and N receivers each run in an isolated network namespace with a capped uplink (Mbit/s).
+ * All start at once, which is harder than a real, staggered release. Needs Linux, root, ip and tc.
+ * HTTP transfers a smaller file for about 20 seconds and its times are scaled linearly. `--only
+ * upswell,swarm` compares data connections with the swarm alone.
  */
 const options = {
   receivers: { type: 'string', default: '8,16,32' },
@@ -30,16 +29,16 @@ const options = {
 
 const httpForS = 20
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
-/** Seconds in which one uplink sends so many bytes. */
+/** Seconds to send `bytes` over one uplink. */
 function uplinkS(bytes: number, uplinkMbit: number): number {
   return (bytes * 8) / (uplinkMbit * 1e6)
 }
 
-/** A file that nothing makes smaller, alone in a folder. */
+/** Writes an incompressible file into `folder`. */
 async function makeFile(folder: string, bytes: number): Promise<string> {
   await mkdir(folder, { recursive: true })
   const file = join(folder, 'release.bin')
@@ -47,9 +46,9 @@ async function makeFile(folder: string, bytes: number): Promise<string> {
   return file
 }
 
-type Contest = (setting: Setting) => Promise<Outcome>
+type Method = (setting: Setting) => Promise<Outcome>
 
-const contests: Readonly<Record<string, Contest>> = {
+const methods: Readonly<Record<string, Method>> = {
   upswell: async (setting) => {
     const tree = join(setting.scratch, 'tree')
     await makeFile(tree, setting.bytes)
@@ -74,24 +73,24 @@ const contests: Readonly<Record<string, Contest>> = {
 
 async function bench(): Promise<void> {
   const { values } = readFlags({ options })
-  const why = await whyNoNet()
-  if (why !== null) {
-    say(`skipped: ${why}`)
+  const reason = await whyNoNet()
+  if (reason !== null) {
+    print(`skipped: ${reason}`)
     return
   }
   const bytes = Number(values.mb) * 1e6
   const uplinkMbit = Number(values.uplink)
   const names = values.only.split(',').filter((name) => name !== 'aria2' || isInstalled('aria2c'))
-  if (!isInstalled('aria2c')) say('aria2 is not installed: not compared')
+  if (!isInstalled('aria2c')) print('aria2 is not installed: not compared')
   const found: Outcome[] = []
   for (const receivers of values.receivers.split(',').map(Number)) {
     for (const name of names) {
-      say(`${name}: ${receivers} receivers, ${values.mb} MB, uplinks of ${uplinkMbit} Mbit/s ...`)
+      print(`${name}: ${receivers} receivers, ${values.mb} MB, uplinks of ${uplinkMbit} Mbit/s ...`)
       try {
         found.push(await runOne(name, { receivers, bytes, uplinkMbit }))
       } catch (error) {
-        // what was measured before stays
-        say(`${name}: ${receivers} receivers: failed, ${String(error)}`)
+        // Keep the earlier results.
+        print(`${name}: ${receivers} receivers: failed, ${String(error)}`)
         process.exitCode = 1
       }
     }
@@ -101,14 +100,14 @@ async function bench(): Promise<void> {
 
 async function runOne(
   name: string,
-  given: Pick<Setting, 'receivers' | 'bytes' | 'uplinkMbit'>
+  params: Pick<Setting, 'receivers' | 'bytes' | 'uplinkMbit'>
 ): Promise<Outcome> {
-  const contest = contests[name]
-  if (contest === undefined) throw new Error(`nothing is named "${name}"`)
+  const method = methods[name]
+  if (method === undefined) throw new Error(`unknown method "${name}"`)
   const scratch = await mkdtemp(join(tmpdir(), 'upswell-bench-spread-'))
-  const net = await makeNet(given.receivers + 1, given.uplinkMbit)
+  const net = await makeNet(params.receivers + 1, params.uplinkMbit)
   try {
-    return await contest({ ...given, net, scratch })
+    return await method({ ...params, net, scratch })
   } finally {
     await net.close()
     await run('chmod', ['-R', 'u+rwX', scratch])
@@ -116,7 +115,7 @@ async function runOne(
   }
 }
 
-/** No way is faster: the seed sends each byte once, and all uplinks together each copy. */
+/** The lower bound: the seed must send each byte once, and all uplinks together every copy. */
 function boundS(receivers: number, bytes: number, uplinkMbit: number): number {
   return uplinkS(bytes, uplinkMbit) * Math.max(1, receivers / (receivers + 1))
 }
@@ -126,21 +125,21 @@ function report(
   { bytes, uplinkMbit }: { readonly bytes: number; readonly uplinkMbit: number }
 ): void {
   const head = ['way', 'receivers', 'last s', 'median s', 'last / bound', 'sent / ideal', 'came']
-  const rows = found.map((one) => [
-    one.name,
-    one.receivers,
-    one.lastS.toFixed(1),
-    one.medianS.toFixed(1),
-    (one.lastS / boundS(one.receivers, bytes, uplinkMbit)).toFixed(2),
-    (one.sentBytes / (one.receivers * one.bytes)).toFixed(3),
-    one.cameBytes === null ? '-' : (one.cameBytes / (one.receivers * one.bytes)).toFixed(3),
-    `${((100 * one.seedBytes) / one.sentBytes).toFixed(1)} %`,
-    ((1e6 * one.cpuS) / (one.receivers * one.bytes)).toFixed(3),
-    one.note
+  const rows = found.map((result) => [
+    result.name,
+    result.receivers,
+    result.lastS.toFixed(1),
+    result.medianS.toFixed(1),
+    (result.lastS / boundS(result.receivers, bytes, uplinkMbit)).toFixed(2),
+    (result.sentBytes / (result.receivers * result.bytes)).toFixed(3),
+    result.cameBytes === null ? '-' : (result.cameBytes / (result.receivers * result.bytes)).toFixed(3),
+    `${((100 * result.seedBytes) / result.sentBytes).toFixed(1)} %`,
+    ((1e6 * result.cpuS) / (result.receivers * result.bytes)).toFixed(3),
+    result.note
   ])
-  say(`\n${table([...head, 'by the seed', 'CPU s per MB', ''], rows)}`)
-  say('\nbound: no way is faster. ideal: each receiver gets each byte once, without any header')
-  say('came: to the receivers ÷ ideal, without headers of packets: what is over 1 came twice')
+  print(`\n${table([...head, 'by the seed', 'CPU s per MB', ''], rows)}`)
+  print('\nbound: theoretical minimum. ideal: each receiver gets each byte once, without headers')
+  print('came: bytes received / ideal, without packet headers; above 1 means duplicates')
 }
 
 await bench()

@@ -18,16 +18,16 @@ import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
 import { manifestOf } from './making.ts'
 
-/** What a node pays for a patch that is here, alone in a process. */
+/** The cost of applying a downloaded patch, measured in a dedicated process. */
 export interface Applying {
   readonly madeBytes: number
-  /** Streams unpacked and windows applied, without hashes and files. */
+  /** CPU seconds to decompress and apply windows, excluding hashing and writing. */
   readonly applyS: number
-  /** The whole way: base hashed, tree made, synced, read again from disk. */
+  /** Total seconds to hash the base, then write, sync and verify the tree. */
   readonly wholeS: number
   readonly wholeCpuS: number
   readonly rssBytes: number
-  /** Written to the disk, where the system tells. */
+  /** Null if the OS does not report it. */
   readonly writtenBytes: number | null
 }
 
@@ -42,7 +42,7 @@ export async function measureApplying(job: {
   const from = await manifestOf(job.old)
   const artifact = artifactFor(manifest)
   const written = await writtenBytes()
-  const rest = peakRss()
+  const idleRss = peakRss()
   const startedMs = performance.now()
   const started = cpuSeconds()
   await unpackPatch(disk, {
@@ -53,7 +53,7 @@ export async function measureApplying(job: {
   })
   const wholeS = (performance.now() - startedMs) / 1_000
   const wholeCpuS = cpuSeconds() - started
-  const rssBytes = peakRss() - rest
+  const rssBytes = peakRss() - idleRss
   const after = await writtenBytes()
   return {
     ...(await applyAlone(
@@ -67,7 +67,7 @@ export async function measureApplying(job: {
   }
 }
 
-/** The core is not needed to apply a patch. */
+/** Uses a placeholder core, which patching never reads. */
 function artifactFor(manifest: Manifest): Artifact {
   return {
     component: '',
@@ -103,7 +103,7 @@ async function applyAlone(
       at += desc.packedSize
       return await unpackStream(bytes.subarray(at - desc.packedSize, at), desc)
     }
-    const given = {
+    const input = {
       targetSize: window.targetSize,
       sourceSize: window.source.end - window.source.start,
       control: await next(window.control),
@@ -113,7 +113,7 @@ async function applyAlone(
     }
     const read = async (offset: number, size: number): Promise<Uint8Array> =>
       await source.read(window.source.start + offset, size)
-    for await (const piece of applyWindow(given, read)) madeBytes += piece.byteLength
+    for await (const piece of applyWindow(input, read)) madeBytes += piece.byteLength
   }
   return { madeBytes, applyS: cpuSeconds() - started }
 }

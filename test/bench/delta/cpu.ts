@@ -1,10 +1,10 @@
-/** CPU of all threads of this process. */
+/** CPU time used by all threads of this process. */
 export function cpuSeconds(): number {
   const { user, system } = process.cpuUsage()
   return (user + system) / 1e6
 }
 
-/** Most memory this process ever had. */
+/** Peak resident memory of this process, in bytes. */
 export function peakRss(): number {
   return process.resourceUsage().maxRSS * 1_024
 }

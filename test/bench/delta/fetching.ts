@@ -11,39 +11,39 @@ import { realDisk } from '../../../lib/host/disk.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { link } from './link.ts'
 
-/** What came over the connection of one node, all of it: handshake, proofs, headers. */
+/** Total traffic of one fetch, including handshake, proofs and headers. */
 export interface Fetched {
-  /** The way it took. */
+  /** The download route used. */
   readonly route: string
   readonly down: number
   readonly up: number
 }
 
-/** One release published to real stores, and what nodes fetched of it. */
+/** Sizes of a published release and the traffic needed to fetch it. */
 export interface Published {
   readonly treeBytes: number
   readonly headBytes: number
   readonly patchBytes: number | null
-  /** Of the tree core, for a holder of the old release: head included. */
+  /** Tree core bytes, including the head, needed by a node on the old release. */
   readonly chunkBytes: number | null
   readonly solidBytes: number | null
-  /** By a node that holds the old release. */
+  /** An update from the old release. */
   readonly update: Fetched
   /** The same, with the patch core withheld. */
   readonly chunks: Fetched
-  /** By a node that holds nothing; null where no solid stream was made. */
+  /** A first install; null without a solid stream. */
   readonly first: Fetched | null
 }
 
 const platform = 'linux-x64'
-/** The newcomer grants decoders their largest window. */
+/** Allow the largest decoder window. */
 const lgwinMax = 27
 
 export async function measureFetching(job: {
   readonly old: string
   readonly now: string
   readonly scratch: string
-  /** Without a solid stream, which takes a quarter of an hour for large trees, nobody is new. */
+  /** False skips the solid stream (15 minutes for large trees) and the first install. */
   readonly hasSolid: boolean
 }): Promise<Published> {
   const disk = realDisk()
@@ -60,8 +60,8 @@ export async function measureFetching(job: {
     await publisher.store.buildTreeCore(pack)
     if (patches !== null) await publisher.store.buildPatchCore(patches)
     const base = { folder: job.old, treeDigest: old.treeDigest }
-    const fetch = async (given: Omit<Node, 'scratch'>): Promise<Fetched> =>
-      await fetchFrom(publisher.store, { ...given, scratch: job.scratch })
+    const fetch = async (options: Omit<Node, 'scratch'>): Promise<Fetched> =>
+      await fetchFrom(publisher.store, { ...options, scratch: job.scratch })
     const [cost] = patches?.costs ?? []
     return {
       treeBytes: pack.core.bytes,
@@ -90,7 +90,7 @@ interface Node {
   readonly scratch: string
 }
 
-/** A fresh node with a store of its own, connected to nobody but the publisher. */
+/** Fetches into a fresh store connected only to the publisher. */
 async function fetchFrom(publisher: Store, { artifact, bases, scratch }: Node): Promise<Fetched> {
   const folder = join(scratch, 'node')
   const into = join(scratch, 'fetched')
@@ -117,7 +117,7 @@ async function openStore(folder: string): Promise<{ store: Store; route: () => s
   return { store, route: () => route }
 }
 
-/** The machine's clock; its timers keep the process alive. */
+/** A real clock whose timers keep the process alive. */
 const clock: Clock = {
   ...realClock(),
   after: (delayMs, fn) => {

@@ -1,7 +1,7 @@
 import Hypercore from 'hypercore'
 import type { Store } from '../../../lib/feed/store.ts'
 
-/** What two ends of a connection share with hypercore's own stream. */
+/** The part of hypercore's protocol stream used here. */
 interface Stream {
   pipe(other: Stream): Stream
   destroy(): void
@@ -13,24 +13,24 @@ interface Stream {
 }
 
 export interface Link {
-  /** Encrypted bytes that the node got, and that it sent. */
+  /** Encrypted bytes received and sent by the node. */
   readonly bytes: { down: number; up: number }
   cut(): Promise<void>
 }
 
-/** Connects a node to a publisher by a Noise pair in memory, and counts what goes over it. */
+/** Connects a node to a publisher over an in-memory Noise stream and counts the traffic. */
 export function link(publisher: Store, node: Store): Link {
-  const [there, here] = [true, false].map(
+  const [remote, local] = [true, false].map(
     (isInitiator) => Hypercore.createProtocolStream(isInitiator) as Stream
   ) as [Stream, Stream]
   const bytes = { down: 0, up: 0 }
-  there.on('data', (part) => {
+  remote.on('data', (part) => {
     bytes.down += part.byteLength
   })
-  here.on('data', (part) => {
+  local.on('data', (part) => {
     bytes.up += part.byteLength
   })
-  const closed = [there, here].map(
+  const closed = [remote, local].map(
     async (stream) =>
       await new Promise<void>((resolve) => {
         stream.on('error', noop)
@@ -38,12 +38,12 @@ export function link(publisher: Store, node: Store): Link {
         stream.once('close', resolve)
       })
   )
-  there.pipe(here).pipe(there)
-  publisher.replicate(there)
-  node.replicate(here)
+  remote.pipe(local).pipe(remote)
+  publisher.replicate(remote)
+  node.replicate(local)
   const cut = async (): Promise<void> => {
-    there.destroy()
-    here.destroy()
+    remote.destroy()
+    local.destroy()
     await Promise.all(closed)
   }
   return { bytes, cut }

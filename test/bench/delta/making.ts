@@ -9,10 +9,10 @@ import { aloneDisk } from '../../../lib/host/alone.ts'
 import { cpuSeconds, peakRss } from './cpu.ts'
 import { speedsOf, type Speeds } from './speeds.ts'
 
-/** What making a patch costs, alone in a process. */
+/** The cost of creating a patch, measured in a dedicated process. */
 export interface Making {
   readonly patchBytes: number
-  /** Bytes of contents that are new, and of those they are made from. */
+  /** Size of the new contents; `sourceBytes` is the size of their sources. */
   readonly changedBytes: number
   readonly changedFiles: number
   readonly sourceBytes: number
@@ -20,14 +20,14 @@ export interface Making {
   /** The larger side of the largest window. */
   readonly windowBytes: number
   readonly cpuS: number
-  /** Above the process at rest. */
+  /** Peak memory above the idle process. */
   readonly rssBytes: number
-  /** Null for trees too small to say something of a speed. */
+  /** Null for trees too small to time. */
   readonly speeds: Speeds | null
 }
 
-/** Trees smaller than this say nothing of a speed. */
-const speedFrom = 8e6
+/** Minimum tree size for a meaningful speed measurement. */
+const minTimedBytes = 8e6
 
 export async function measureMaking(job: {
   readonly old: string
@@ -39,18 +39,18 @@ export async function measureMaking(job: {
   const to = { folder: job.now, manifest: await manifestOf(job.now) }
   const delta = encodeDelta(from.manifest, to.manifest)
   const changedBytes = delta.targets.reduce((sum, { size }) => sum + size, 0)
-  const rest = peakRss()
+  const idleRss = peakRss()
   const started = cpuSeconds()
   const patch = await makePatch(disk, from, to)
   const cpuS = cpuSeconds() - started
-  const rssBytes = peakRss() - rest
-  if (patch === null) throw new Error('the limits of the format leave no patch')
+  const rssBytes = peakRss() - idleRss
+  if (patch === null) throw new Error('the patch exceeds the format limits')
   await writeFile(job.patch, patch.bytes)
   const sides = decodePrefix(patch.bytes).windows.map(({ source, targetSize }) =>
     Math.max(source.end - source.start, targetSize)
   )
   const target = new Joined(disk, job.now, delta.targets)
-  const isLarge = to.manifest.entries.reduce((sum, one) => sum + sizeOf(one), 0) >= speedFrom
+  const isLarge = to.manifest.entries.reduce((sum, entry) => sum + sizeOf(entry), 0) >= minTimedBytes
   return {
     patchBytes: patch.bytes.byteLength,
     changedBytes,
@@ -64,7 +64,7 @@ export async function measureMaking(job: {
   }
 }
 
-/** As a release would carry it: in order, and by the rules of paths and links. */
+/** Returns the folder's sorted, validated manifest. */
 export async function manifestOf(folder: string): Promise<Manifest> {
   return decodeManifest(encodeManifest(await scanTree(aloneDisk(), folder)))
 }

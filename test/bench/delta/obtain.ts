@@ -1,26 +1,26 @@
+/** Downloads and caches the releases to compare. */
 import { access, mkdir, mkdtemp, readdir, rename, rm } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { Failed, isInstalled, run } from './run.ts'
 import type { Pair } from './pairs.ts'
 
-/** What was fetched once is kept here. */
 export const cacheFolder = join(tmpdir(), 'upswell-bench-delta')
 
-/** Folders of both releases, or why there are none. */
+/** The folders of both releases, or the reason to skip the pair. */
 export type Trees =
   | { readonly tag: 'here'; readonly old: string; readonly now: string }
   | { readonly tag: 'skip'; readonly why: string }
 
-/** Both releases of a pair, unpacked; fetched by the client of their registry unless kept. */
+/** Downloads and unpacks both releases unless they are cached. */
 export async function treesOf(pair: Pair): Promise<Trees> {
   const unpack = pair.from === 'npm' ? fromNpm : fromDebian
   if (pair.from === 'debian' && !(isInstalled('apt-get') && isInstalled('dpkg-deb'))) {
     return { tag: 'skip', why: 'Debian packages need apt-get and dpkg-deb' }
   }
   try {
-    const old = await treeOf(pair, pair.old, unpack)
-    return { tag: 'here', old, now: await treeOf(pair, pair.now, unpack) }
+    const old = await downloadTree(pair, pair.old, unpack)
+    return { tag: 'here', old, now: await downloadTree(pair, pair.now, unpack) }
   } catch (error) {
     if (error instanceof Failed) return { tag: 'skip', why: error.message }
     throw error
@@ -29,7 +29,7 @@ export async function treesOf(pair: Pair): Promise<Trees> {
 
 type Unpack = (spec: { name: string; version: string }, into: string, scratch: string) => unknown
 
-async function treeOf(pair: Pair, version: string, unpack: Unpack): Promise<string> {
+async function downloadTree(pair: Pair, version: string, unpack: Unpack): Promise<string> {
   const name = `${pair.from}-${pair.name}@${version}`.replaceAll(/[/:]/g, '+')
   const folder = join(cacheFolder, 'trees', name)
   if (await isThere(folder)) return folder
@@ -52,10 +52,10 @@ async function fromNpm(
   into: string,
   scratch: string
 ): Promise<void> {
-  const got = join(scratch, 'got')
-  await mkdir(got)
-  await run('npm', ['pack', `${name}@${version}`, '--pack-destination', got], { cwd: scratch })
-  const file = join(got, await onlyFile(got, '.tgz'))
+  const downloads = join(scratch, 'got')
+  await mkdir(downloads)
+  await run('npm', ['pack', `${name}@${version}`, '--pack-destination', downloads], { cwd: scratch })
+  const file = join(downloads, await onlyFile(downloads, '.tgz'))
   await run('tar', ['-xzf', file, '-C', into, '--strip-components=1', '--no-same-owner'])
 }
 
@@ -64,18 +64,18 @@ async function fromDebian(
   into: string,
   scratch: string
 ): Promise<void> {
-  const got = join(scratch, 'got')
-  await mkdir(got)
-  await run('chmod', ['a+rwx', scratch, got])
-  await run('apt-get', ['download', `${name}=${version}`], { cwd: got })
-  await run('dpkg-deb', ['-x', join(got, await onlyFile(got, '.deb')), into])
-  // links of a package lead anywhere on the machine; no tree of ours may
+  const downloads = join(scratch, 'got')
+  await mkdir(downloads)
+  await run('chmod', ['a+rwx', scratch, downloads])
+  await run('apt-get', ['download', `${name}=${version}`], { cwd: downloads })
+  await run('dpkg-deb', ['-x', join(downloads, await onlyFile(downloads, '.deb')), into])
+  // Package symlinks may point outside the tree, which manifests forbid.
   await run('find', [into, '-type', 'l', '-delete'])
 }
 
-async function onlyFile(folder: string, end: string): Promise<string> {
-  const name = (await readdir(folder)).find((one) => one.endsWith(end))
-  if (name === undefined) throw new Failed(`no *${end} came`)
+async function onlyFile(folder: string, suffix: string): Promise<string> {
+  const name = (await readdir(folder)).find((file) => file.endsWith(suffix))
+  if (name === undefined) throw new Failed(`no *${suffix} file was downloaded`)
   return name
 }
 

@@ -1,6 +1,6 @@
 import { OtaError } from '../../../lib/base/errors.ts'
 
-/** Two releases in a row of something that others publish. */
+/** Two consecutive releases of a third-party package. */
 export interface Pair {
   readonly id: string
   readonly from: 'npm' | 'debian'
@@ -11,11 +11,11 @@ export interface Pair {
   readonly anchor?: Anchor
 }
 
-/** Bytes measured once, for the pairs of the specification; they do not change. */
+/** Fixed reference sizes in bytes, recorded once. */
 export interface Anchor {
-  /** The patch of the prototype: target T1. */
+  /** The prototype's patch size (target T1). */
   readonly ours: number
-  /** HDiffPatch 4.12.0, the better of tar and single files; it is in no package here. */
+  /** HDiffPatch 4.12.0, the smaller of whole-tar and per-file. */
   readonly hdiff: number
   /** FastCDC at 64 KiB, each chunk zstd -19: target T5. */
   readonly cdc?: number
@@ -25,16 +25,16 @@ const npm = (
   id: string,
   spec: string,
   rest: { readonly kind: string; readonly anchor?: Anchor }
-): Pair => ({ id, from: 'npm', ...parted(spec), ...rest })
+): Pair => ({ id, from: 'npm', ...parseSpec(spec), ...rest })
 
 const debian = (id: string, spec: string, rest: { kind: string; anchor: Anchor }): Pair => ({
   id,
   from: 'debian',
-  ...parted(spec),
+  ...parseSpec(spec),
   ...rest
 })
 
-/** Those of the specification, with what was measured of them. */
+/** The standard pairs and their reference sizes. */
 export const known: readonly Pair[] = [
   npm('P1', '@esbuild/linux-x64@0.28.1..0.28.2', {
     kind: 'Go',
@@ -94,27 +94,27 @@ export const known: readonly Pair[] = [
 const quick = ['P5', 'P6', 'P8', 'P10']
 
 /**
- * The pairs asked for: ids of the list, or `name@old..new` from npm (`deb:` before it: from
- * Debian). Throws `USAGE` for what is neither.
+ * Resolves pair ids and `name@old..new` specs (npm, or Debian with a `deb:` prefix). Throws `USAGE`
+ * for anything else.
  */
-export function pairsFor(asked: readonly string[], all: boolean): readonly Pair[] {
+export function pairsFor(args: readonly string[], all: boolean): readonly Pair[] {
   if (all) return known
-  if (asked.length === 0) return known.filter(({ id }) => quick.includes(id))
-  return asked.map((word) => known.find(({ id }) => id === word) ?? named(word))
+  if (args.length === 0) return known.filter(({ id }) => quick.includes(id))
+  return args.map((arg) => known.find(({ id }) => id === arg) ?? parsePair(arg))
 }
 
-function named(word: string): Pair {
-  const isDebian = word.startsWith('deb:')
-  const spec = parted(isDebian ? word.slice(4) : word)
+function parsePair(arg: string): Pair {
+  const isDebian = arg.startsWith('deb:')
+  const spec = parseSpec(isDebian ? arg.slice(4) : arg)
   const short = spec.name.slice(spec.name.lastIndexOf('/') + 1)
   return { id: short.slice(0, 20), from: isDebian ? 'debian' : 'npm', ...spec, kind: 'not listed' }
 }
 
-function parted(spec: string): Pick<Pair, 'name' | 'old' | 'now'> {
+function parseSpec(spec: string): Pick<Pair, 'name' | 'old' | 'now'> {
   const [, name, old, now] = /^(@?[^@\s]+)@([^@\s]+?)\.\.([^@\s]+)$/.exec(spec) ?? []
   if (name === undefined || old === undefined || now === undefined) {
-    throw new OtaError('USAGE', `"${spec}" is no pair`, {
-      hint: 'name an id, as P5, or two versions, as typescript@5.9.2..5.9.3'
+    throw new OtaError('USAGE', `invalid pair "${spec}"`, {
+      hint: 'use an id such as P5, or two versions such as typescript@5.9.2..5.9.3'
     })
   }
   return { name, old, now }

@@ -1,11 +1,12 @@
+/** Formats benchmark results as text tables. */
 import type { Row } from './rows.ts'
 import { bestOther, geometricMean, type Judged } from './targets.ts'
 
 type Cell = string | number | null
 
-/** Columns as wide as they need; numbers to the right. */
+/** Formats a table, right-aligning all columns but the first. */
 export function table(head: readonly string[], rows: readonly (readonly Cell[])[]): string {
-  const texts = rows.map((row) => row.map(textOf))
+  const texts = rows.map((row) => row.map(formatCell))
   const widths = head.map((name, i) =>
     Math.max(name.length, ...texts.map((row) => row[i]?.length ?? 0))
   )
@@ -17,15 +18,15 @@ export function table(head: readonly string[], rows: readonly (readonly Cell[])[
   return [line(head), line(widths.map((width) => '-'.repeat(width))), ...texts.map(line)].join('\n')
 }
 
-function textOf(cell: Cell): string {
+function formatCell(cell: Cell): string {
   if (cell === null) return '-'
   return typeof cell === 'string' ? cell : cell.toLocaleString('en')
 }
 
-const ratio = (bytes: number, by: number | null | undefined): string =>
-  by == null || by === 0 ? '-' : (bytes / by).toFixed(3)
+const ratio = (bytes: number, baseline: number | null | undefined): string =>
+  baseline == null || baseline === 0 ? '-' : (bytes / baseline).toFixed(3)
 
-/** Bytes of every way to the same update. */
+/** Update size by tool. */
 export function bytesTable(rows: readonly Row[]): string {
   const head = [
     'pair',
@@ -40,7 +41,7 @@ export function bytesTable(rows: readonly Row[]): string {
   const body = rows.map(({ pair, yard, making, published }) => [
     pair.id,
     making.changedBytes,
-    yard.zstd === null ? null : `${textOf(yard.zstd)}${yard.zstdLevel === 19 ? '' : ' (-9)'}`,
+    yard.zstd === null ? null : `${formatCell(yard.zstd)}${yard.zstdLevel === 19 ? '' : ' (-9)'}`,
     yard.dedupe,
     yard.patchFrom,
     yard.bsdiff,
@@ -52,7 +53,7 @@ export function bytesTable(rows: readonly Row[]): string {
   return table([...head, 'patch', 'fetched'], body)
 }
 
-/** Ours beside each of them; below one is better. The last line has geometric means. */
+/** Upswell's size relative to each tool (lower is better), followed by geometric means. */
 export function ratioTable(rows: readonly Row[]): string {
   const lines = rows.map((row) => {
     const { pair, yard, making, published } = row
@@ -79,8 +80,8 @@ export function ratioTable(rows: readonly Row[]): string {
   ])
   const means = Array.from({ length: 6 }, (_, i) => {
     const found = lines.flatMap(({ values }) => {
-      const [bytes, by] = values[i] ?? []
-      return bytes == null || by == null || by === 0 ? [] : [bytes / by]
+      const [bytes, baseline] = values[i] ?? []
+      return bytes == null || baseline == null || baseline === 0 ? [] : [bytes / baseline]
     })
     return found.length === 0 ? '-' : geometricMean(found).toFixed(3)
   })
@@ -89,7 +90,7 @@ export function ratioTable(rows: readonly Row[]): string {
   return table([...head, 'fetched / patch-from', 'best is'], all)
 }
 
-/** What nodes fetched over real stores: an update, the same without the patch core, a newcomer. */
+/** Traffic for an update, an update without patches and a first install. */
 export function wireTable(rows: readonly Row[]): string {
   const head = [
     'bytes on the wire',
@@ -112,7 +113,7 @@ export function wireTable(rows: readonly Row[]): string {
   return table([...head, 'tree core'], body)
 }
 
-/** What making and applying cost. */
+/** Time and memory to create and apply patches. */
 export function costTable(rows: readonly Row[]): string {
   const head = ['cost', 'make s', 'MB/core s', 'make MB', 'B/window B', 'apply MB/s', 'apply MB']
   return table(
@@ -122,7 +123,7 @@ export function costTable(rows: readonly Row[]): string {
       making.cpuS.toFixed(1),
       (making.changedBytes / making.cpuS / 1e6).toFixed(2),
       (making.rssBytes / 1e6).toFixed(0),
-      // what Node itself takes hides the share of a small window
+      // Node's own memory dominates for small windows.
       making.windowBytes < 5e6 ? null : (making.rssBytes / making.windowBytes).toFixed(1),
       (applying.madeBytes / applying.applyS / 1e6).toFixed(0),
       (applying.rssBytes / 1e6).toFixed(0),
@@ -165,8 +166,8 @@ function overhead(wire: { down: number; up: number } | null, bytes: number | nul
   return ((100 * (wire.down + wire.up - bytes)) / bytes).toFixed(2)
 }
 
-export function targetTable(judged: readonly Judged[]): string {
-  const lines = judged.map(({ id, what, isMet, figure }) => {
+export function targetTable(results: readonly Judged[]): string {
+  const lines = results.map(({ id, what, isMet, figure }) => {
     const verdict = isMet === null ? '-' : isMet ? 'met' : 'NOT MET'
     return `${id.padEnd(4)} ${verdict.padEnd(8)} ${what}: ${figure}`
   })

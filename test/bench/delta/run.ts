@@ -1,8 +1,8 @@
+/** Runs external programs for benchmarks. */
 import { spawn } from 'node:child_process'
 import { accessSync, constants } from 'node:fs'
 import { delimiter, join } from 'node:path'
 
-/** Whether a program is installed. */
 export function isInstalled(program: string): boolean {
   return (process.env['PATH'] ?? '').split(delimiter).some((folder) => {
     try {
@@ -14,10 +14,10 @@ export function isInstalled(program: string): boolean {
   })
 }
 
-/** A program that ended with another code than 0, and the end of what it said. */
+/** A non-zero exit, with an excerpt of stderr. */
 export class Failed extends Error {}
 
-/** Runs a program to its end and gives what it printed; throws `Failed`. */
+/** Runs a program and returns its stdout. Throws `CommandFailed`. */
 export async function run(
   program: string,
   args: readonly string[],
@@ -27,20 +27,20 @@ export async function run(
     stdio: ['ignore', 'pipe', 'pipe'],
     ...(cwd === undefined ? {} : { cwd })
   })
-  let out = ''
-  let said = ''
+  let stdout = ''
+  let stderr = ''
   child.stdout.setEncoding('utf8').on('data', (text: string) => {
-    out += text
+    stdout += text
   })
   child.stderr.setEncoding('utf8').on('data', (text: string) => {
-    said = (said + text).slice(-2_000)
+    stderr = (stderr + text).slice(-2_000)
   })
   const code = await new Promise<number | null>((resolve, reject) => {
     child.once('error', reject)
     child.once('close', resolve)
   })
-  if (code === 0) return out
-  const lines = said.trim().split('\n')
+  if (code === 0) return stdout
+  const lines = stderr.trim().split('\n')
   const last = lines.find((line) => /error/i.test(line)) ?? lines.at(-1) ?? ''
-  throw new Failed(`${program} ended with ${code}: ${last}`)
+  throw new Failed(`${program} exited with ${code}: ${last}`)
 }

@@ -1,3 +1,4 @@
+/** Measures scanning and compression throughput. */
 import { brotliCompressSync, constants } from 'node:zlib'
 import { packBytesHere } from '../../../lib/artifact/encoder.ts'
 import { scanTree } from '../../../lib/artifact/scan.ts'
@@ -11,23 +12,23 @@ import { aloneDisk } from '../../../lib/host/alone.ts'
 import { hash } from '../../../lib/trust/hash.ts'
 import { cpuSeconds } from './cpu.ts'
 
-/** MB per core second, and those of a yardstick that took turns with it on the same bytes. */
+/** MB per CPU second for Upswell and for a baseline on the same input. */
 export interface Beside {
   readonly ours: number
   readonly yardstick: number
 }
 
 export interface Speeds {
-  /** Files read, cut, and each chunk hashed: as a node looks for chunks in what it has. */
+  /** Reading, chunking and hashing, as when indexing a local tree. */
   readonly scan: number
-  /** Chunks encoded for the tree core, beside Node's brotli with the same parameters. */
+  /** Chunk compression, compared with Node's brotli at the same parameters. */
   readonly chunks: Beside
-  /** A stream of a patch; null where too little is new. */
+  /** Patch stream compression; null if too little changed. */
   readonly stream: Beside | null
 }
 
 const scannedBytes = 128 * MIB
-const roundsLeast = 4
+const minRounds = 4
 const encodedBytes = 16 * MIB
 const streamBytes = 4 * MIB
 
@@ -44,7 +45,7 @@ export async function speedsOf(folder: string, changed: Joined): Promise<Speeds>
 /** The fastest of several rounds over the whole tree, after one warm-up round. */
 async function scanning(folder: string, sequence: Sequence): Promise<number> {
   await scan(folder, sequence)
-  const rounds = Math.max(roundsLeast, Math.ceil(scannedBytes / sequence.size))
+  const rounds = Math.max(minRounds, Math.ceil(scannedBytes / sequence.size))
   const seconds: number[] = []
   for (let i = 0; i < rounds; i += 1) {
     const started = cpuSeconds()
@@ -77,7 +78,7 @@ async function streaming(changed: Joined): Promise<Beside | null> {
   return race.speeds
 }
 
-/** Nothing but Node's brotli, in one piece. */
+/** The baseline: one-shot brotli. */
 async function brotli(raw: Bytes, quality: number, lgwin: number): Promise<Bytes> {
   const params = {
     [constants.BROTLI_PARAM_QUALITY]: quality,
@@ -88,29 +89,29 @@ async function brotli(raw: Bytes, quality: number, lgwin: number): Promise<Bytes
   return await Promise.resolve(brotliCompressSync(raw, { params, chunkSize }))
 }
 
-type Deed = (raw: Bytes) => Promise<unknown>
+type Encoder = (raw: Bytes) => Promise<unknown>
 
-/** Two ways to do the same to the same bytes; each is the first every second time. */
+/** Times two encoders on the same input, alternating which runs first. */
 class Race {
-  readonly #ours: Deed
-  readonly #yardstick: Deed
+  readonly #ours: Encoder
+  readonly #baseline: Encoder
   readonly #seconds = { ours: 0, yardstick: 0 }
   #turns = 0
   bytes = 0
 
-  constructor(ours: Deed, yardstick: Deed) {
+  constructor(ours: Encoder, yardstick: Encoder) {
     this.#ours = ours
-    this.#yardstick = yardstick
+    this.#baseline = yardstick
   }
 
   async run(raw: Bytes): Promise<void> {
     const both = [
       ['ours', this.#ours],
-      ['yardstick', this.#yardstick]
+      ['yardstick', this.#baseline]
     ] as const
-    for (const [name, deed] of this.#turns % 2 === 0 ? both : both.toReversed()) {
+    for (const [name, encode] of this.#turns % 2 === 0 ? both : both.toReversed()) {
       const started = cpuSeconds()
-      await deed(raw)
+      await encode(raw)
       this.#seconds[name] += cpuSeconds() - started
     }
     this.#turns += 1

@@ -1,21 +1,21 @@
 import type { Row } from './rows.ts'
 import { tools as otherTools } from './yardsticks.ts'
 
-/** One target of the specification and what came of it. */
+/** The result of checking one benchmark target. */
 export interface Judged {
   readonly id: string
   readonly what: string
-  /** Null: nothing of this run says so. */
+  /** Null if not measured in this run. */
   readonly isMet: boolean | null
   readonly figure: string
 }
 
-type Found = Pick<Judged, 'isMet' | 'figure'>
+type Measurement = Pick<Judged, 'isMet' | 'figure'>
 
-const nothing: Found = { isMet: null, figure: 'not measured in this run' }
+const notMeasured: Measurement = { isMet: null, figure: 'not measured in this run' }
 const nativePairs = ['P1', 'P3', 'P4', 'P5', 'P11', 'D1', 'D2']
 
-function target(id: string, what: string, found: Found): Judged {
+function target(id: string, what: string, found: Measurement): Judged {
   return { id, what, ...found }
 }
 
@@ -24,21 +24,21 @@ export function judge(rows: readonly Row[]): readonly Judged[] {
   const listed = rows.filter(({ pair }) => pair.anchor !== undefined)
   const others = rows.filter(({ pair }) => pair.anchor === undefined)
   return [
-    target('T1', 'patch of the pair before, each <= 1.05 x prototype + 64 B', prototype(listed)),
+    target('T1', 'patch from the previous release, each <= 1.05 x prototype + 64 B', prototype(listed)),
     target('T2', 'geometric mean of native pairs / zstd --patch-from <= 0.65', native(rows)),
     target('T3', 'best other tool: geometric mean <= 0.95, none > 1.10', best(listed)),
-    target('T4', 'the same on pairs nobody tuned for', best(others)),
-    target('T5', 'chunks from the pair before <= 1.20 x cdc64; P9 <= 1.9 MB', chunks(listed)),
+    target('T4', 'the same on unlisted pairs', best(others)),
+    target('T5', 'chunks from the previous release <= 1.20 x cdc64; P9 <= 1.9 MB', chunks(listed)),
     target(
       'T6',
       'first install, the cheaper way <= 1.00 x zstd -19 of the tar',
       firstInstall(rows)
     ),
-    target('T13', 'same identity whatever times, umask, order and Node', same(rows))
+    target('T13', 'same identity whatever times, umask, order and Node', reproducibility(rows))
   ]
 }
 
-/** Smallest of all other tools: those that ran, and the fixed figure of HDiffPatch. */
+/** The smallest result among the other tools, including the recorded HDiffPatch size. */
 export function bestOther({ pair, yard }: Row): { name: string; bytes: number } | null {
   const found = [
     { name: 'patch-from', bytes: yard.patchFrom },
@@ -69,28 +69,28 @@ function valuesOf(rows: readonly Row[], pick: (row: Row) => number | null): read
   })
 }
 
-const said = ({ id, value }: Value, digits = 2): string => `${id} ${value.toFixed(digits)}`
+const format = ({ id, value }: Value, digits = 2): string => `${id} ${value.toFixed(digits)}`
 
 function largest(values: readonly Value[]): Value | null {
   return values.toSorted((a, b) => a.value - b.value).at(-1) ?? null
 }
 
-function prototype(rows: readonly Row[]): Found {
+function prototype(rows: readonly Row[]): Measurement {
   const ratios = valuesOf(rows, ({ pair, making: { patchBytes } }) =>
     pair.anchor === undefined ? null : (patchBytes - 64) / pair.anchor.ours
   )
   const worst = largest(ratios)
-  if (worst === null) return nothing
-  return { isMet: worst.value <= 1.05, figure: `${ratios.length} pairs, most ${said(worst, 3)}` }
+  if (worst === null) return notMeasured
+  return { isMet: worst.value <= 1.05, figure: `${ratios.length} pairs, worst ${format(worst, 3)}` }
 }
 
-function native(rows: readonly Row[]): Found {
+function native(rows: readonly Row[]): Measurement {
   const ratios = valuesOf(rows, ({ pair, making: { patchBytes }, yard: { patchFrom } }) =>
     nativePairs.includes(pair.id) && patchFrom !== null ? patchBytes / patchFrom : null
   )
-  if (ratios.length === 0) return nothing
+  if (ratios.length === 0) return notMeasured
   const mean = geometricMean(ratios.map(({ value }) => value))
-  // a mean of some pairs is another figure
+  // The target applies only to the mean over all native pairs.
   const isWhole = ratios.length === nativePairs.length
   const figure = `${mean.toFixed(3)} over ${isWhole ? 'all seven' : `only ${names(ratios)}`}`
   return { isMet: isWhole ? mean <= 0.65 : null, figure }
@@ -98,21 +98,21 @@ function native(rows: readonly Row[]): Found {
 
 const names = (values: readonly Value[]): string => values.map(({ id }) => id).join(' ')
 
-function best(rows: readonly Row[]): Found {
+function best(rows: readonly Row[]): Measurement {
   const ratios = valuesOf(rows, (row) => {
     const other = bestOther(row)
     return other === null ? null : row.making.patchBytes / other.bytes
   })
   const worst = largest(ratios)
-  if (worst === null) return nothing
+  if (worst === null) return notMeasured
   const mean = geometricMean(ratios.map(({ value }) => value))
-  const figure = `mean ${mean.toFixed(3)} over ${ratios.length} pairs, most ${said(worst, 3)}`
+  const figure = `mean ${mean.toFixed(3)} over ${ratios.length} pairs, worst ${format(worst, 3)}`
   return { isMet: mean <= 0.95 && worst.value <= 1.1, figure: `${figure}${missing()}` }
 }
 
 let missingTools: readonly string[] = []
 
-/** Says once which tools the run does without. */
+/** Records unavailable tools for the report. */
 export function without(absent: readonly string[]): void {
   missingTools = absent.filter((name) => (otherTools as readonly string[]).includes(name))
 }
@@ -121,7 +121,7 @@ function missing(): string {
   return missingTools.length === 0 ? '' : ` (without ${missingTools.join(', ')})`
 }
 
-function chunks(rows: readonly Row[]): Found {
+function chunks(rows: readonly Row[]): Measurement {
   const shares = valuesOf(rows, ({ pair, published }) => {
     if (published?.chunkBytes == null) return null
     const bytes = published.chunkBytes - published.headBytes
@@ -129,24 +129,24 @@ function chunks(rows: readonly Row[]): Found {
     return pair.anchor?.cdc === undefined ? null : bytes / pair.anchor.cdc / 1.2
   })
   const worst = largest(shares)
-  if (worst === null) return nothing
-  const figure = shares.map((share) => said(share)).join(', ')
+  if (worst === null) return notMeasured
+  const figure = shares.map((share) => format(share)).join(', ')
   return { isMet: worst.value <= 1, figure: `share of the limit: ${figure}` }
 }
 
-function firstInstall(rows: readonly Row[]): Found {
+function firstInstall(rows: readonly Row[]): Measurement {
   const ratios = valuesOf(rows, ({ published, yard }) => {
     if (published === null || yard.zstd === null || yard.zstdLevel !== 19) return null
     return Math.min(published.treeBytes, published.solidBytes ?? Infinity) / yard.zstd
   })
   const worst = largest(ratios)
-  if (worst === null) return nothing
-  return { isMet: worst.value <= 1, figure: `${ratios.length} pairs, most ${said(worst)}` }
+  if (worst === null) return notMeasured
+  return { isMet: worst.value <= 1, figure: `${ratios.length} pairs, worst ${format(worst)}` }
 }
 
-function same(rows: readonly Row[]): Found {
+function reproducibility(rows: readonly Row[]): Measurement {
   const some = rows.filter(({ identities }) => identities.length > 0)
-  if (some.length === 0) return nothing
+  if (some.length === 0) return notMeasured
   const isMet = some.every(({ identities: [first, ...rest] }) =>
     rest.every(({ digest, key }) => digest === first?.digest && key === first.key)
   )

@@ -8,39 +8,38 @@ import { measureFetching } from './fetching.ts'
 import { measureMaking } from './making.ts'
 
 /**
- * One measurement in a process of its own, so that its memory and its CPU are its own. Printed as
- * one line of JSON.
+ * Runs one measurement in its own process, to isolate CPU and memory use, and prints a JSON line.
  *
  *   node worker.js make|apply|fetch|pack|copy FOLDER...
  */
-const [deed = '', ...folders] = process.argv.slice(2)
-const [one = '', two = '', three = '', four = ''] = folders
+const [command = '', ...folders] = process.argv.slice(2)
+const [arg1 = '', arg2 = '', arg3 = '', arg4 = ''] = folders
 
-async function measured(): Promise<unknown> {
-  switch (deed) {
+async function measure(): Promise<unknown> {
+  switch (command) {
     case 'make':
-      return await measureMaking({ old: one, now: two, patch: three })
+      return await measureMaking({ old: arg1, now: arg2, patch: arg3 })
     case 'apply':
-      return await measureApplying({ old: one, now: two, patch: three, into: four })
+      return await measureApplying({ old: arg1, now: arg2, patch: arg3, into: arg4 })
     case 'fetch':
-      return await measureFetching({ old: one, now: two, scratch: three, hasSolid: four === '' })
+      return await measureFetching({ old: arg1, now: arg2, scratch: arg3, hasSolid: arg4 === '' })
     case 'pack':
-      return await packed(one)
+      return await packIdentity(arg1)
     case 'copy':
-      return await copied(one, two)
+      return await copyReversed(arg1, arg2)
     default:
-      throw new Error(`no measurement named ${deed}`)
+      throw new Error(`no measurement named ${command}`)
   }
 }
 
-async function packed(folder: string): Promise<{ digest: string; key: string; node: string }> {
+async function packIdentity(folder: string): Promise<{ digest: string; key: string; node: string }> {
   const pack = await packTree(realDisk(), folder, 'linux-x64')
   const { version } = process
   return { digest: toHex(pack.treeDigest), key: toHex(pack.core.key), node: version }
 }
 
-/** The same tree, made in the other order, with other times and under another umask. */
-async function copied(from: string, to: string): Promise<null> {
+/** Copies a tree in reverse order, with different timestamps and umask. */
+async function copyReversed(from: string, to: string): Promise<null> {
   process.umask(0o027)
   await mkdir(to)
   const names = (await readdir(from, { recursive: true })).toSorted().toReversed()
@@ -54,4 +53,4 @@ async function copied(from: string, to: string): Promise<null> {
   return null
 }
 
-process.stdout.write(`${JSON.stringify(await measured())}\n`)
+process.stdout.write(`${JSON.stringify(await measure())}\n`)

@@ -26,20 +26,20 @@ export const tools = ['zstd', 'bsdiff', 'xdelta3'] as const
 /** From this size on a whole tar is compressed with level 9: 19 makes about 1 MB per second. */
 const slowFrom = 64e6
 
-/** Measured once per pair and set of tools: their bytes do not change. */
+/** Results are deterministic, so they are cached per pair and tool set. */
 export async function yardsticksOf(
   pair: Pair,
   trees: { readonly old: string; readonly now: string }
 ): Promise<Yardsticks> {
   const have = tools.filter(isInstalled)
   const name = `${pair.name}@${pair.old}..${pair.now} ${have.join(' ')}.json`
-  const kept = join(cacheFolder, 'yardsticks', name.replaceAll(/[/:]/g, '+'))
-  if (await isThere(kept)) return JSON.parse(await readFile(kept, 'utf8')) as Yardsticks
+  const cacheFile = join(cacheFolder, 'yardsticks', name.replaceAll(/[/:]/g, '+'))
+  if (await isThere(cacheFile)) return JSON.parse(await readFile(cacheFile, 'utf8')) as Yardsticks
   await mkdir(join(cacheFolder, 'yardsticks'), { recursive: true })
   const scratch = await mkdtemp(join(cacheFolder, 'run-'))
   try {
     const measured = await measure({ ...trees, scratch, have: new Set(have) })
-    await writeFile(kept, JSON.stringify(measured))
+    await writeFile(cacheFile, JSON.stringify(measured))
     return measured
   } finally {
     await rm(scratch, { recursive: true, force: true })
@@ -53,7 +53,7 @@ interface Job {
   readonly have: ReadonlySet<string>
 }
 
-/** A new content, by the path where it is first, and the old file there if there is one. */
+/** The first path with a new content, and whether the old release has that path. */
 interface Changed {
   readonly path: string
   readonly hasOld: boolean
@@ -107,10 +107,10 @@ async function changedFiles({ old, now }: Job): Promise<readonly Changed[]> {
   return changed
 }
 
-async function tarOf(job: Job, name: string, what: readonly string[]): Promise<string> {
+async function tarOf(job: Job, name: string, members: readonly string[]): Promise<string> {
   const path = join(job.scratch, `${name}.tar`)
   const plain = ['--mtime=@0', '--owner=0', '--group=0', '--numeric-owner', '--mode=u=rwX,go=rX']
-  const args = ['--sort=name', ...plain, '-C', job.now, '-cf', path, ...what]
+  const args = ['--sort=name', ...plain, '-C', job.now, '-cf', path, ...members]
   try {
     await run('tar', ['--format=ustar', ...args])
   } catch (error) {
@@ -124,15 +124,15 @@ async function tarOf(job: Job, name: string, what: readonly string[]): Promise<s
 type SizeOf = (now: string, old: string) => Promise<number>
 
 /**
- * Sum over all changed files; one without an old file at its path starts from a single byte, as
- * bsdiff maps what it reads and cannot map nothing.
+ * Sums over the changed files. New files use a one-byte base because bsdiff cannot map an empty
+ * file.
  */
 async function perFile(job: Job, changed: readonly Changed[], sizeOf: SizeOf): Promise<number> {
-  const nothing = join(job.scratch, 'nothing')
-  await writeFile(nothing, '\n')
+  const placeholder = join(job.scratch, 'nothing')
+  await writeFile(placeholder, '\n')
   let sum = 0
   for (const { path, hasOld } of changed) {
-    sum += await sizeOf(join(job.now, path), hasOld ? join(job.old, path) : nothing)
+    sum += await sizeOf(join(job.now, path), hasOld ? join(job.old, path) : placeholder)
   }
   return sum
 }

@@ -4,39 +4,39 @@ import type { Policy } from '../../../lib/records/authority/policy.ts'
 import { FixedThreshold, MannWhitney, RepeatedZ, Upswell } from './judges.ts'
 import { play, type Judge, type Played, type Rates } from './model.ts'
 
-/** One row of a table: a fleet, a release, and the judges that see it. */
+/** One benchmark scenario: a fleet size, failure rates and the analyses to compare. */
 export interface Cell {
-  /** Table, size of the fleet and what happens there, with slashes: `good/3000/1%`. */
+  /** `table/nodes/description`, such as `good/3000/1%`. */
   readonly id: string
   readonly nodes: number
   readonly rates: Rates
   readonly judges: readonly JudgeName[]
 }
 
-/** What came of one row under one judge: counts, and the median share exposed, in per cent. */
+/** Run counts for one analysis, and the median percentage of nodes exposed. */
 export interface Outcome {
   readonly halted: number
   readonly stalled: number
   readonly exposed: number
 }
 
-const judges = {
+const analyses = {
   upswell: (policy: Policy): Judge => new Upswell(policy),
   'fixed 2 %': ({ plan }: Policy): Judge => new FixedThreshold(0.02, plan.nodes),
   'fixed 10 %': ({ plan }: Policy): Judge => new FixedThreshold(0.1, plan.nodes),
   'repeated z': (): Judge => new RepeatedZ(),
   'Mann-Whitney': (): Judge => new MannWhitney()
 } as const
-export type JudgeName = keyof typeof judges
-export const everyJudge = Object.keys(judges) as readonly JudgeName[]
+export type JudgeName = keyof typeof analyses
+export const everyJudge = Object.keys(analyses) as readonly JudgeName[]
 const ours: readonly JudgeName[] = ['upswell']
 
 const bases = [0.001, 0.01, 0.05]
 const fleets = [2_000, 3_000, 20_000, 1_000_000]
-/** Fleets of plan *short*, as docs/gate.md 13 has them. */
+/** Fleet sizes that use the `short` plan. */
 const smaller = [60, 200, 500, 1_000, 1_900]
 
-const bads: readonly (readonly [string, Rates])[] = [
+const badReleases: readonly (readonly [string, Rates])[] = [
   ['5x at 1%', { base: 0.01, fresh: 0.05 }],
   ['20x at 0.1%', { base: 0.001, fresh: 0.02 }],
   ['20x at 1%', { base: 0.01, fresh: 0.2 }],
@@ -46,7 +46,7 @@ const bads: readonly (readonly [string, Rates])[] = [
   ['crash', { base: 0.01, fresh: 1 }]
 ]
 
-/** Restarts that add failures, and treated nodes that say "failed" whatever happened. */
+/** Base failure rate, extra failures caused by restarts, and share of false reporters. */
 const troubles: readonly (readonly [number, number, number])[] = [
   [0.001, 0.003, 0],
   [0.001, 0.005, 0],
@@ -70,7 +70,7 @@ export const cells: readonly Cell[] = [
     }))
   ),
   ...[...smaller, ...fleets].flatMap((nodes) =>
-    bads.map(([what, rates]) => ({
+    badReleases.map(([what, rates]) => ({
       id: `bad/${nodes}/${what}`,
       nodes,
       rates,
@@ -85,7 +85,7 @@ export const cells: readonly Cell[] = [
       judges: ours
     }))
   ),
-  // what a plan buys that asks its controls to restart: they fail as often
+  // When controls restart too, both arms fail equally often.
   ...[3_000, 1_000_000].map((nodes) => ({
     id: `trouble/${nodes}/1% +2%, controls restart`,
     nodes,
@@ -94,22 +94,22 @@ export const cells: readonly Cell[] = [
   }))
 ]
 
-/** Plays one row under each of its judges; the same seeds for all. */
+/** Runs a scenario under each analysis with the same seeds. */
 export function playCell(cell: Cell, runs: number): Readonly<Record<string, Outcome>> {
   const policy = compilePlan(cell.nodes < 2_000 ? 'short' : 'standard', { nodes: cell.nodes })
   return Object.fromEntries(
     cell.judges.map((name) => {
-      const played = Array.from({ length: runs }, (_, seed) =>
-        play(policy, cell.rates, judges[name](policy), new SimDice(seed + 1))
+      const results = Array.from({ length: runs }, (_, seed) =>
+        play(policy, cell.rates, analyses[name](policy), new SimDice(seed + 1))
       )
-      return [name, outcomeOf(played)]
+      return [name, outcomeOf(results)]
     })
   )
 }
 
-function outcomeOf(played: readonly Played[]): Outcome {
-  const count = (ending: Played['ending']) => played.filter((one) => one.ending === ending).length
-  const exposed = played
+function outcomeOf(results: readonly Played[]): Outcome {
+  const count = (ending: Played['ending']) => results.filter((run) => run.ending === ending).length
+  const exposed = results
     .filter(({ ending }) => ending !== 'completed')
     .map(({ exposedPpm }) => exposedPpm)
     .toSorted((a, b) => a - b)

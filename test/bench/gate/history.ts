@@ -1,9 +1,10 @@
+/** Measures the effect of counting pre-release history as control reports. */
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { SimDice } from '../../../lib/sim/dice.ts'
 import { Upswell } from './judges.ts'
 import { failures, play, type Judge } from './model.ts'
 
-/** Windows of the same nodes from before the release that would join the controls. */
+/** Pre-release windows per node added to the controls. */
 const windows = 24
 
 export interface Day {
@@ -14,41 +15,38 @@ export interface Day {
   readonly fresh: number
 }
 
-/** A release five times worse, and a good one on a day when all fails three times as often. */
+/** A release that fails five times as often, and a good one while the base rate has tripled. */
 export const days: readonly Day[] = [
   { what: 'five times at 1 %', past: 0.01, base: 0.01, fresh: 0.05 },
   { what: 'good, on a day at 3 % after a week at 1 %', past: 0.01, base: 0.03, fresh: 0.03 }
 ]
 
-/**
- * What it would do to let history stand in for controls (docs/gate.md §14): halted shares without
- * and with it.
- */
+/** Returns the share of runs halted without and with historical controls. */
 export function playDay(day: Day, nodes: number, runs: number): readonly [number, number] {
   const policy = compilePlan(nodes < 2_000 ? 'short' : 'standard', { nodes })
   const halted = (count: number): number => {
     let all = 0
     for (let seed = 1; seed <= runs; seed++) {
-      const judge = remembering(new Upswell(policy), count, { past: day.past, seed })
-      if (play(policy, day, judge, new SimDice(seed)).ending === 'halted') all++
+      const analysis = withHistory(new Upswell(policy), count, { past: day.past, seed })
+      if (play(policy, day, analysis, new SimDice(seed)).ending === 'halted') all++
     }
     return all / runs
   }
   return [halted(0), halted(windows)]
 }
 
-function remembering(
-  judge: Judge,
+function withHistory(
+  analysis: Judge,
   count: number,
   { past, seed }: { readonly past: number; readonly seed: number }
 ): Judge {
-  const dice = new SimDice(100_000 + seed)
+  const random = new SimDice(100_000 + seed)
   return {
-    begin: (band, again) => judge.begin(band, again),
-    isSafe: (stepPpm) => judge.isSafe(stepPpm),
-    hear: (look) => {
-      const more = count * (look.nT + look.nC)
-      return judge.hear({ ...look, nC: look.nC + more, y: look.y + failures(more, past, dice) })
+    begin: (band, again) => analysis.begin(band, again),
+    isSafe: (stepPpm) => analysis.isSafe(stepPpm),
+    hear: (batch) => {
+      const more = count * (batch.nT + batch.nC)
+      return analysis.hear({ ...batch, nC: batch.nC + more, y: batch.y + failures(more, past, random) })
     }
   }
 }

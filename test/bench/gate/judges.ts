@@ -1,3 +1,4 @@
+/** The canary analyses that the gate benchmark compares. */
 import type { Band } from '../../../lib/crowd/bands.ts'
 import { log2q, meanq, thresholdq, type Lg } from '../../../lib/crowd/kernel.ts'
 import type { Policy } from '../../../lib/records/authority/policy.ts'
@@ -14,11 +15,11 @@ import type { Judge, Look } from './model.ts'
 
 type Gate = Policy['gate']
 
-/** Logarithms of blocks are asked for again and again. */
+/** Caches of frequently repeated logarithms. */
 const blockLgs = new Map<string, readonly Lg[]>()
 const absolutes = new Map<string, Lg>()
 
-/** The gate of the product with its defaults, one block added at a time. */
+/** Upswell's gate, evaluated incrementally one block at a time. */
 export class Upswell implements Judge {
   readonly #gate: Gate
   readonly #nodes: number
@@ -31,7 +32,7 @@ export class Upswell implements Judge {
   #nC = 0
   #isHeld = false
   #isAgain = false
-  /** Treated nodes, each once: a further bake brings no further node. */
+  /** Distinct treated nodes; a repeated bake adds none. */
   #nodesSeen = 0
 
   constructor({ gate, plan }: Policy, budgetOf?: (x: number, n: number) => number) {
@@ -64,7 +65,7 @@ export class Upswell implements Judge {
     return this.#isHeld ? 'hold' : 'go'
   }
 
-  /** The same bits as `judge` over all blocks at once. */
+  /** Bit-identical to evaluating all blocks at once. */
   crashLg(): Lg {
     const lies = this.#budgetOf(this.#x, this.#n)
     const least = this.#smallest
@@ -98,8 +99,8 @@ export class Upswell implements Judge {
 
   #lgsOf({ x, y, nT, nC }: Block, lies: number): readonly Lg[] {
     const key = `${x} ${y} ${nT} ${nC} ${lies} ${this.#gate.rho0}`
-    const held = blockLgs.get(key)
-    if (held !== undefined) return held
+    const cached = blockLgs.get(key)
+    if (cached !== undefined) return cached
     const lgs = relativeLgs([{ x, y, nT, nC }], share(this.#gate.rho0, 1_000), lies)
     if (blockLgs.size > 200_000) blockLgs.clear()
     blockLgs.set(key, lgs)
@@ -108,8 +109,8 @@ export class Upswell implements Judge {
 
   #absolute(x: number): Lg {
     const key = `${x} ${this.#n} ${this.#gate.epsilonPpm}`
-    const held = absolutes.get(key)
-    if (held !== undefined) return held
+    const cached = absolutes.get(key)
+    if (cached !== undefined) return cached
     const lg = absolute(x, this.#n, share(this.#gate.epsilonPpm, 1_000_000))
     if (absolutes.size > 200_000) absolutes.clear()
     absolutes.set(key, lg)
@@ -144,7 +145,7 @@ export class FixedThreshold implements Judge {
   }
 }
 
-/** A pooled two-sample z of all reports so far, looked at again and again at a nominal 1 %. */
+/** A pooled two-sample z-test, repeated after every batch at a nominal 1 %. */
 export class RepeatedZ implements Judge {
   #x = 0
   #y = 0
@@ -160,7 +161,7 @@ export class RepeatedZ implements Judge {
     this.#y += y
     this.#nT += nT
     this.#nC += nC
-    return zOf(this.#x, this.#nT, this.#y, this.#nC) > 2.326 ? 'halt' : 'go'
+    return zScore(this.#x, this.#nT, this.#y, this.#nC) > 2.326 ? 'halt' : 'go'
   }
 
   isSafe(): boolean {
@@ -169,8 +170,8 @@ export class RepeatedZ implements Judge {
 }
 
 /**
- * Kayenta-like: a Mann–Whitney test of the reports of each stage at 98 %, at its end. Of zeros and
- * ones with the correction for ties it is the z of the two shares.
+ * Kayenta-like: a Mann–Whitney test at 98 % at the end of each stage. On binary data with tie
+ * correction it equals the two-proportion z-test.
  */
 export class MannWhitney implements Judge {
   #seen: Look[] = []
@@ -181,13 +182,13 @@ export class MannWhitney implements Judge {
     this.#left = 8
   }
 
-  hear(look: Look): 'go' | 'halt' {
-    this.#seen.push(look)
+  hear(batch: Look): 'go' | 'halt' {
+    this.#seen.push(batch)
     this.#left--
     if (this.#left > 0) return 'go'
-    const sum = (pick: (one: Look) => number) => this.#seen.reduce((all, one) => all + pick(one), 0)
+    const sum = (pick: (item: Look) => number) => this.#seen.reduce((all, item) => all + pick(item), 0)
     const [x, y, nT, nC] = [sum((l) => l.x), sum((l) => l.y), sum((l) => l.nT), sum((l) => l.nC)]
-    return uOf(x, nT, y, nC) > 2.326 ? 'halt' : 'go'
+    return uScore(x, nT, y, nC) > 2.326 ? 'halt' : 'go'
   }
 
   isSafe(): boolean {
@@ -195,7 +196,7 @@ export class MannWhitney implements Judge {
   }
 }
 
-function zOf(x: number, nT: number, y: number, nC: number): number {
+function zScore(x: number, nT: number, y: number, nC: number): number {
   if (nT === 0 || nC === 0) return 0
   const pooled = (x + y) / (nT + nC)
   const spread = Math.sqrt(pooled * (1 - pooled) * (1 / nT + 1 / nC))
@@ -203,7 +204,7 @@ function zOf(x: number, nT: number, y: number, nC: number): number {
 }
 
 /** The statistic U with ties, a continuity correction and its normal approximation. */
-function uOf(x: number, nT: number, y: number, nC: number): number {
+function uScore(x: number, nT: number, y: number, nC: number): number {
   const n = nT + nC
   if (nT === 0 || nC === 0 || x + y === 0) return 0
   const u = x * (nC - y) + 0.5 * (x * y + (nT - x) * (nC - y))

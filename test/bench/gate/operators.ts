@@ -6,7 +6,7 @@ import { absolute, liarBudget, relative, share } from '../../../lib/rollout/gate
 import { compilePlan } from '../../../lib/rollout/plan/presets.ts'
 import { SimDice } from '../../../lib/sim/dice.ts'
 
-/** A good release whose treated reporters lie "failed" wherever their operator colludes. */
+/** A good release for which the treated nodes of colluding operators report failure. */
 export interface Plot {
   readonly operators: number
   readonly colluding: number
@@ -30,25 +30,27 @@ interface Failure {
   readonly block: number
 }
 
-/** Halted share of `runs`, and the median share that was exposed then, in per cent. */
+/** Returns the share of runs halted and their median exposure in percent. */
 export function playPlot(
-  plot: Plot,
+  scenario: Plot,
   { runs, base }: { readonly runs: number; readonly base: number }
 ): { readonly halted: number; readonly exposed: number } {
-  const exposed = Array.from({ length: runs }, (_, seed) => haltOf(plot, base, seed + 1))
+  const exposed = Array.from({ length: runs }, (_, seed) => exposureAtHalt(scenario, base, seed + 1))
     .filter((ppm) => ppm !== null)
     .toSorted((a, b) => a - b)
   const median = exposed[Math.floor((exposed.length - 1) / 2)] ?? 0
   return { halted: exposed.length / runs, exposed: median / 10_000 }
 }
 
-/** One rollout of plan standard with a look at the end of each stage; exposed ppm, or null. */
-function haltOf({ operators, colluding, first }: Plot, base: number, seed: number): number | null {
+/**
+ * Runs the standard plan, evaluating after each stage. Returns ppm exposed at the halt, or null.
+ */
+function exposureAtHalt({ operators, colluding, first }: Plot, base: number, seed: number): number | null {
   const policy = compilePlan('standard', { nodes: 20_000 })
   const { gate } = policy
-  const dice = new SimDice(seed)
+  const random = new SimDice(seed)
   const whole = operators - 1 + first
-  const draw = (): number => Math.max(0, Math.floor(dice.next() * whole) - first + 1)
+  const draw = (): number => Math.max(0, Math.floor(random.next() * whole) - first + 1)
   const counts = Array.from({ length: operators }, (_, i) => ({
     label: `operator ${String(i).padStart(2, '0')}`,
     treated: 0,
@@ -66,27 +68,27 @@ function haltOf({ operators, colluding, first }: Plot, base: number, seed: numbe
         if (count === undefined) continue
         count[arm]++
         const lies = arm === 'treated' && operator < colluding
-        if (!lies && dice.next() >= base) continue
+        if (!lies && random.next() >= base) continue
         count[`${arm}Failed`]++
         failures[arm].push({ operator, block })
       }
     }
     const caps = operatorCaps(counts, gate.operatorCapPpm)
-    const kept = (arm: 'treated' | 'controls'): readonly number[] => {
+    const capped = (arm: 'treated' | 'controls'): readonly number[] => {
       const left = counts.map(({ label }) => caps.get(label)?.[arm] ?? 0)
       const at = bands.map(() => 0)
-      for (const one of failures[arm]) {
-        if ((left[one.operator] = (left[one.operator] ?? 0) - 1) >= 0) {
-          at[one.block] = (at[one.block] ?? 0) + 1
+      for (const item of failures[arm]) {
+        if ((left[item.operator] = (left[item.operator] ?? 0) - 1) >= 0) {
+          at[item.block] = (at[item.block] ?? 0) + 1
         }
       }
       return at
     }
-    const [x, y] = [kept('treated'), kept('controls')]
+    const [x, y] = [capped('treated'), capped('controls')]
     const blocks = bands
       .slice(0, block + 1)
       .map(({ kT, kC }, i) => ({ x: x[i] ?? 0, y: y[i] ?? 0, nT: kT, nC: kC }))
-    const [failed, n] = [blocks.reduce((all, one) => all + one.x, 0), sumOf(counts)]
+    const [failed, n] = [blocks.reduce((all, item) => all + item.x, 0), sumOf(counts)]
     const lies = liarBudget(failed, n, gate.liarBudgetPpm)
     const lg = both(
       relative(blocks, share(gate.rho0, 1_000), lies),

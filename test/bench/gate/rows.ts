@@ -8,12 +8,12 @@ import { distPath } from '../../tools/paths.ts'
 interface Row {
   readonly id: string
   readonly runs: number
-  /** Digest of the code that was measured: rows of another are played again. */
+  /** Digest of the measured code; rows with another digest are rerun. */
   readonly code: string
   readonly outcomes: Readonly<Record<string, Outcome>>
 }
 
-/** Rows that are finished, in a file if one is named: a bench that was stopped goes on. */
+/** Finished rows, optionally saved to a file so that an interrupted benchmark can resume. */
 export class Rows {
   readonly #path: string | null
   readonly #code: string
@@ -25,13 +25,13 @@ export class Rows {
     this.#done = done
   }
 
-  /** Reads what was played with as many runs by the same code. */
+  /** Loads the rows with the same run count and code digest. */
   static async open(path: string | null, runs: number): Promise<Rows> {
     const code = await codeDigest()
-    const text = path === null ? '' : await readFile(path, 'utf8').catch(absent)
+    const text = path === null ? '' : await readFile(path, 'utf8').catch(emptyIfMissing)
     const rows = text
       .split('\n')
-      // a line that was cut off with the process is played again
+      // Ignore a truncated line.
       .filter((line) => line.endsWith('}'))
       .map((line) => JSON.parse(line) as Row)
       .filter((row) => row.runs === runs && row.code === code)
@@ -49,7 +49,7 @@ export class Rows {
   }
 }
 
-function absent(error: unknown): string {
+function emptyIfMissing(error: unknown): string {
   if (error instanceof Error && 'code' in error && error.code === 'ENOENT') return ''
   throw error
 }
@@ -60,7 +60,7 @@ async function codeDigest(): Promise<string> {
   const hash = createHash('sha256')
   for (const folder of measured) {
     const names = await readdir(distPath(folder))
-    for (const name of names.filter((one) => one.endsWith('.js')).toSorted()) {
+    for (const name of names.filter((file) => file.endsWith('.js')).toSorted()) {
       hash.update(await readFile(join(distPath(folder), name)))
     }
   }

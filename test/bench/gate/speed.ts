@@ -6,20 +6,20 @@ import { SimDice } from '../../../lib/sim/dice.ts'
 /** Median time of one verdict over 136 blocks of which one is new, in ms. */
 export function verdictMs(): number {
   const bands = bandsOf(compilePlan('standard', { nodes: 1_000_000 })).list
-  const dice = new SimDice(1)
+  const random = new SimDice(1)
   const blocks = Array.from({ length: 136 }, (_, i) => ({
-    x: Math.floor(dice.next() * 3),
-    y: Math.floor(dice.next() * 4),
+    x: Math.floor(random.next() * 3),
+    y: Math.floor(random.next() * 4),
     nT: Math.min(25, bands[i % 17]?.kT ?? 25),
     nC: 75
   }))
   const margin = share(1_200, 1_000)
   relative(blocks, margin, 4)
   const times = Array.from({ length: 201 }, (_, i) => {
-    // one more report has come: one block has changed its arm and its counts
-    const now = blocks.map((one, j) => (i % 136 === j ? { ...one, x: one.x + 1, nT: 30 + i } : one))
+    // Simulate a new report by changing one block.
+    const updated = blocks.map((block, j) => (i % 136 === j ? { ...block, x: block.x + 1, nT: 30 + i } : block))
     const start = performance.now()
-    relative(now, margin, 4)
+    relative(updated, margin, 4)
     return performance.now() - start
   }).toSorted((a, b) => a - b)
   return times[100] ?? Infinity

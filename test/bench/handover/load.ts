@@ -5,7 +5,7 @@ export interface Sample {
   readonly ms: number
   readonly atMs: number
   readonly kept: boolean
-  /** Null: a whole answer of status 200. */
+  /** The error, or null for a complete 200 response. */
   readonly lost: string | null
 }
 
@@ -13,15 +13,15 @@ export interface Sample {
 export const thinkMs = 500
 
 /**
- * Requests at scheduled instants, whatever the answers do: half on kept connections, half on fresh
- * ones. A load that waits for its answers would hide every pause.
+ * Sends requests on a fixed schedule, half on keep-alive connections. A closed loop, which waits
+ * for responses, would hide pauses.
  */
 export class OpenLoop {
   readonly samples: Sample[] = []
   readonly #port: number
   readonly #everyMs: number
-  readonly #kept = new Agent({ keepAlive: true, maxSockets: 512, timeout: thinkMs })
-  readonly #open = new Set<Promise<void>>()
+  readonly #agent = new Agent({ keepAlive: true, maxSockets: 512, timeout: thinkMs })
+  readonly #pending = new Set<Promise<void>>()
   readonly #timer: NodeJS.Timeout
   readonly #begunMs = performance.now()
   #sent = 0
@@ -32,11 +32,11 @@ export class OpenLoop {
     this.#timer = setInterval(() => this.#fire(), 1)
   }
 
-  /** Waits for the last answers, and returns everything that was asked. */
+  /** Waits for pending responses and returns all samples. */
   async stop(): Promise<readonly Sample[]> {
     clearInterval(this.#timer)
-    await Promise.all(this.#open)
-    this.#kept.destroy()
+    await Promise.all(this.#pending)
+    this.#agent.destroy()
     return this.samples
   }
 
@@ -45,27 +45,27 @@ export class OpenLoop {
     while (this.#sent * this.#everyMs <= nowMs) {
       const atMs = this.#begunMs + this.#sent * this.#everyMs
       const kept = this.#sent++ % 2 === 0
-      const one = this.#ask(atMs, kept)
-      this.#open.add(one)
-      void one.then(() => this.#open.delete(one))
+      const request = this.#measure(atMs, kept)
+      this.#pending.add(request)
+      void request.then(() => this.#pending.delete(request))
     }
   }
 
-  async #ask(atMs: number, kept: boolean): Promise<void> {
-    const lost = await ask(this.#port, kept ? this.#kept : false)
+  async #measure(atMs: number, kept: boolean): Promise<void> {
+    const lost = await ask(this.#port, kept ? this.#agent : false)
     this.samples.push({ ms: performance.now() - atMs, atMs, kept, lost })
   }
 }
 
-/** One request; null for a whole answer of status 200, else what became of it. */
+/** Sends one request. Returns the error, or null for a complete 200 response. */
 export async function ask(port: number, agent: Agent | false = false): Promise<string | null> {
   return await new Promise((resolve) => {
     const request = get(
       { port, host: '127.0.0.1', agent, path: '/', timeout: 20_000 },
-      (answer) => {
-        answer.resume()
-        answer.on('end', () => resolve(answer.statusCode === 200 ? null : `${answer.statusCode}`))
-        answer.on('error', () => resolve('cut off'))
+      (response) => {
+        response.resume()
+        response.on('end', () => resolve(response.statusCode === 200 ? null : `${response.statusCode}`))
+        response.on('error', () => resolve('cut off'))
       }
     )
     request.on('timeout', () => request.destroy(new Error('timeout')))

@@ -3,7 +3,7 @@ import { join } from 'node:path'
 import type { Duplex } from 'node:stream'
 import Corestore from 'corestore'
 
-/** A peer that follows the app's core and asks again as soon as its connection is gone. */
+/** A peer that replicates the app's core and reconnects when disconnected. */
 export class Peer {
   readonly #store: Corestore
   readonly #port: number
@@ -18,7 +18,7 @@ export class Peer {
     this.#port = port
   }
 
-  /** Longest time without a new block so far; begins anew. */
+  /** Returns and resets the longest interval between blocks. */
   takeGap(): number {
     const gap = this.#gapMs
     this.#gapMs = 0
@@ -34,7 +34,7 @@ export class Peer {
       this.#lastMs = nowMs
       this.blocks = core.length
     })
-    // Everything there will be, which our own types of hypercore leave out.
+    // `end: -1` includes future blocks; our hypercore types omit it.
     core.download({ start: 0, end: -1 } as never)
     this.#dial()
   }

@@ -1,3 +1,4 @@
+/** Baselines for the handover benchmark: a plain restart and an nginx reload. */
 import { spawn, spawnSync, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -7,7 +8,7 @@ import { later } from '../../host/rig.ts'
 import { ask, OpenLoop } from './load.ts'
 import type { Outcome } from './rounds.ts'
 
-/** A server of the same work in the same language, for the plain restart. */
+/** An equivalent Node server for the plain restart. */
 const server = `
   const http = require('node:http')
   const server = http.createServer((q, r) => setTimeout(() => r.end('plain'), 3))
@@ -15,18 +16,18 @@ const server = `
   process.on('SIGTERM', () => server.close(() => process.exit(0)))
 `
 
-/** A restart as most do it: SIGTERM, wait for the end, start again. */
+/** A conventional restart: SIGTERM, wait for exit, start again. */
 export async function plainRestart(count: number, perSecond: number): Promise<Outcome> {
   const port = await freePort()
-  let child = await begin(port)
+  let child = await startServer(port)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
     await later(500)
-    await finish(child)
-    child = await begin(port)
+    await stopServer(child)
+    child = await startServer(port)
   }
   const samples = await load.stop()
-  await finish(child)
+  await stopServer(child)
   return { samples, rounds: count }
 }
 
@@ -39,22 +40,22 @@ export async function nginxReload(
   const port = await freePort()
   mkdirSync(folder, { recursive: true })
   const file = join(folder, 'nginx.conf')
-  writeFileSync(file, configOf(folder, port))
-  const words = ['-p', folder, '-c', file]
-  if (spawnSync('nginx', words).status !== 0) return null
+  writeFileSync(file, nginxConfig(folder, port))
+  const args = ['-p', folder, '-c', file]
+  if (spawnSync('nginx', args).status !== 0) return null
   while ((await ask(port)) !== null) await later(50)
   const load = new OpenLoop(port, perSecond)
   for (let round = 0; round < count; round++) {
     await later(500)
-    spawnSync('nginx', [...words, '-s', 'reload'])
+    spawnSync('nginx', [...args, '-s', 'reload'])
   }
   await later(500)
   const samples = await load.stop()
-  spawnSync('nginx', [...words, '-s', 'stop'])
+  spawnSync('nginx', [...args, '-s', 'stop'])
   return { samples, rounds: count }
 }
 
-function configOf(folder: string, port: number): string {
+function nginxConfig(folder: string, port: number): string {
   const places = ['client_body', 'proxy', 'fastcgi', 'uwsgi', 'scgi']
   const temporary = places.map((name) => `${name}_temp_path ${folder}/${name};`).join(' ')
   return `
@@ -68,16 +69,16 @@ function configOf(folder: string, port: number): string {
     }`
 }
 
-async function begin(port: number): Promise<ChildProcess> {
+async function startServer(port: number): Promise<ChildProcess> {
   const child = spawn(process.execPath, ['-e', server, String(port)], { stdio: 'ignore' })
   await once(child, 'spawn')
   return child
 }
 
-async function finish(child: ChildProcess): Promise<void> {
+async function stopServer(child: ChildProcess): Promise<void> {
   if (child.exitCode !== null) return
   child.kill('SIGTERM')
-  // Kept connections would hold it for ever; a service manager kills it after a while.
+  // Keep-alive connections can block the exit, so kill it as a service manager would.
   const kill = setTimeout(() => child.kill('SIGKILL'), 2_000)
   await once(child, 'exit')
   clearTimeout(kill)

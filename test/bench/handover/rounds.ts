@@ -1,3 +1,4 @@
+/** Runs repeated handovers against a real launcher. */
 import { readdirSync, readFileSync } from 'node:fs'
 import { resolve } from 'node:path'
 import type { SlotName } from '../../../lib/cutover/state.ts'
@@ -13,7 +14,7 @@ export interface Outcome {
   readonly rounds: number
 }
 
-/** A launcher with the app of level 2, two versions installed, the first one serving. */
+/** Starts a launcher with two versions of a level 2 app installed and the first serving. */
 export async function openRig(folder: string, app: string, change: Change = {}): Promise<Rig> {
   const rig = await Rig.open(folder)
   for (const slot of ['a', 'b'] as const) {
@@ -25,7 +26,7 @@ export async function openRig(folder: string, app: string, change: Change = {}):
   return rig
 }
 
-/** Hand-overs under load, one after the other, each old version drained to its end. */
+/** Runs consecutive handovers under load, fully draining each old version. */
 export async function overlapped(rig: Rig, count: number, perSecond: number): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   for (let round = 0; round < count; round++) {
@@ -37,14 +38,14 @@ export async function overlapped(rig: Rig, count: number, perSecond: number): Pr
   return { samples: await load.stop(), rounds: count }
 }
 
-/** The load alone: what hand-overs are measured against. */
+/** The baseline: load without handovers. */
 export async function undisturbed(rig: Rig, ms: number, perSecond: number): Promise<Outcome> {
   const load = new OpenLoop(await rig.port(), perSecond)
   await later(ms)
   return { samples: await load.stop(), rounds: 0 }
 }
 
-/** From the SIGKILL of the new version to the next whole answer, by the armed launcher; ms. */
+/** Measures ms from killing the new version to the first response after the launcher rolls back. */
 export async function takeBacks(rig: Rig, count: number): Promise<readonly number[]> {
   const times: number[] = []
   const port = await rig.port()
@@ -65,7 +66,7 @@ export async function takeBacks(rig: Rig, count: number): Promise<readonly numbe
 }
 
 export interface Exclusive extends Outcome {
-  /** From "released" to the next lock; from the order to release to the next one in charge. */
+  /** `lockMs`: from released to the next lock. `pauseMs`: from the release request to takeover. */
   readonly lockMs: readonly number[]
   readonly pauseMs: readonly number[]
 }
@@ -98,7 +99,7 @@ export async function exclusive(
   return { samples: await load.stop(), rounds: count, lockMs, pauseMs }
 }
 
-/** What ota.json of the store has to say here. */
+/** The ota.json overrides for the store app. */
 export function storeChange(hold: boolean, peerPort: number): Change {
   const env = { MODULES: resolve('node_modules'), PEER_PORT: String(peerPort) }
   return { env, ...(hold ? { handover: { proxy: 'hold' } } : {}) }

@@ -14,7 +14,7 @@ import { workAside } from '../../../lib/host/work/aside.ts'
 import { windowBits } from '../../../lib/host/work/memory.ts'
 import type { Artifact } from '../../../lib/records/authority/release.ts'
 
-/** What one process is asked to do; it does one thing, says what it took, and ends. */
+/** One step of the large-tree benchmark. A worker runs it, reports its cost and exits. */
 export type Job =
   | { readonly do: 'rest' }
   | { readonly do: 'pack'; readonly folder: string }
@@ -32,7 +32,7 @@ export type Job =
       readonly releases: readonly {
         readonly folder: string
         readonly patches: string | null
-        /** Needed for the patches alone. */
+        /** Needed only with patches. */
         readonly artifact: Artifact | null
       }[]
     }
@@ -52,17 +52,16 @@ export type Job =
     }
   | { readonly do: 'verify'; readonly artifact: Artifact; readonly folder: string }
 
-/** What came of it. */
 export interface Done {
   readonly seconds: number
   readonly cpuS: number
-  /** Most memory that was resident at one time, in bytes. */
+  /** Peak resident memory. */
   readonly peakBytes: number
   readonly artifact?: Artifact
   readonly facts?: Readonly<Record<string, number | string | null>>
-  /** Of a server, which lives on until it is killed. */
+  /** Set by `serve`, which runs until killed. */
   readonly port?: number
-  /** What it serves, in the order of its releases. */
+  /** The artifacts served, in release order. */
   readonly artifacts?: readonly Artifact[]
 }
 
@@ -94,7 +93,7 @@ async function work(job: Job): Promise<Partial<Done>> {
   return {}
 }
 
-/** As the publisher's program makes them: in a process of its own, which is the one that counts. */
+/** Creates patches in a child process, as the publisher does, and measures that child. */
 async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<Done>> {
   const [to, from] = [
     await packTree(disk, job.to, platform),
@@ -110,7 +109,7 @@ async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<Done>>
   }
   let peak = 0
   const before = endedCpuS()
-  const look = setInterval(() => {
+  const poll = setInterval(() => {
     peak = Math.max(peak, ...children().map(peakBytes))
   }, 200)
   const startedMs = performance.now()
@@ -118,7 +117,7 @@ async function patch(job: Extract<Job, { do: 'patch' }>): Promise<Partial<Done>>
     signal: new AbortController().signal,
     onStep: () => undefined
   })
-  clearInterval(look)
+  clearInterval(poll)
   const [cost] = made.costs
   return {
     seconds: (performance.now() - startedMs) / 1_000,
@@ -191,7 +190,7 @@ async function openStore(folder: string) {
   return { store, log }
 }
 
-/** What hypercore's own stream is beside a duplex. */
+/** Hypercore's protocol stream. */
 interface Stream extends Socket {
   readonly noiseStream: { on(event: 'error', fn: () => void): void }
 }
@@ -208,7 +207,7 @@ function artifactOf(pack: Pack): Artifact {
   return { component: '', platform, treeDigest, entries, bytes, tree: core, patch: null }
 }
 
-/** Of one process alone: what the kernel counts as children's begins with the parent's. */
+/** Reads one process's peak from /proc, because rusage inherits the parent's peak. */
 function peakBytes(pid: number): number {
   try {
     const status = readFileSync(`/proc/${pid}/status`, 'utf8')
@@ -218,10 +217,10 @@ function peakBytes(pid: number): number {
   }
 }
 
-/** CPU seconds of all children that have ended, as the kernel counts them: a hundredth each. */
+/** CPU seconds of exited children; the kernel counts in hundredths. */
 function endedCpuS(): number {
   const stat = readFileSync('/proc/self/stat', 'utf8')
-  // the name before it may hold spaces; cutime and cstime are the 16th and 17th of all
+  // cutime and cstime are fields 16 and 17; the process name may contain spaces.
   const [user, system] = stat
     .slice(stat.lastIndexOf(')') + 2)
     .split(' ')
@@ -229,7 +228,7 @@ function endedCpuS(): number {
   return (Number(user) + Number(system)) / 100
 }
 
-async function answer(job: Job): Promise<void> {
+async function runAndReport(job: Job): Promise<void> {
   const startedMs = performance.now()
   const cpu = process.cpuUsage()
   const result = await work(job)
@@ -242,7 +241,7 @@ async function answer(job: Job): Promise<void> {
 }
 
 process.once('message', (job: Job) => {
-  answer(job).catch((error: unknown) => {
+  runAndReport(job).catch((error: unknown) => {
     process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`)
     process.exit(1)
   })

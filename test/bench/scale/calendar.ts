@@ -1,26 +1,26 @@
-/** Things that happen at whole milliseconds, in order of time and then of being said. */
+/** A discrete-event queue ordered by whole millisecond, then by insertion. */
 export class Calendar<T> {
-  readonly #days: (T[] | undefined)[] = []
+  readonly #buckets: (T[] | undefined)[] = []
   #nowMs = 0
 
   get nowMs(): number {
     return this.#nowMs
   }
 
-  at(ms: number, thing: T): void {
-    const day = Math.max(this.#nowMs, Math.ceil(ms))
-    const found = this.#days[day]
-    if (found === undefined) this.#days[day] = [thing]
-    else found.push(thing)
+  at(ms: number, event: T): void {
+    const bucket = Math.max(this.#nowMs, Math.ceil(ms))
+    const found = this.#buckets[bucket]
+    if (found === undefined) this.#buckets[bucket] = [event]
+    else found.push(event)
   }
 
-  /** Plays until `endMs` or until nothing is left. */
-  play(endMs: number, happen: (thing: T) => void): void {
-    for (; this.#nowMs < Math.min(endMs, this.#days.length); this.#nowMs++) {
-      // More may be added to the day that is being played.
-      const day = this.#days[this.#nowMs] ?? []
-      for (const thing of day) happen(thing)
-      this.#days[this.#nowMs] = undefined
+  /** Handles events until `endMs` or until the queue is empty. */
+  play(endMs: number, handle: (event: T) => void): void {
+    for (; this.#nowMs < Math.min(endMs, this.#buckets.length); this.#nowMs++) {
+      // Handlers may append to the current bucket.
+      const bucket = this.#buckets[this.#nowMs] ?? []
+      for (const event of bucket) handle(event)
+      this.#buckets[this.#nowMs] = undefined
     }
   }
 }

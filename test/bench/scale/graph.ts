@@ -1,33 +1,33 @@
 import type { Dice } from '../../../lib/base/ports.ts'
 import { peersInMax, peersOutMax } from '../../../lib/base/limits.ts'
 
-/** Who is connected to whom: neighbours of node i are `links[starts[i] .. starts[i + 1])`. */
+/** The connection graph: neighbours of node i are `links[starts[i] .. starts[i + 1])`. */
 export interface Graph {
   readonly nodes: number
   readonly starts: Int32Array
   readonly links: Int32Array
 }
 
-/** By lookup; the other four places are dialled by name (docs/gossip.md). */
+/** Outbound connections found by lookup; the other four are dialled by key. */
 export const dialled = peersOutMax - 4
 
 /**
- * Nodes that came one after the other, each dialling twelve of those before it at random; who holds
- * 32 inbound connections sends the dialler on to another.
+ * Adds nodes one at a time. Each dials twelve random earlier nodes, skipping any with 32 inbound
+ * connections.
  */
-export function growGraph(nodes: number, dice: Dice): Graph {
+export function growGraph(nodes: number, random: Dice): Graph {
   const [from, to] = [new Int32Array(nodes * dialled), new Int32Array(nodes * dialled)]
   const inbound = new Uint8Array(nodes)
   const degree = new Int32Array(nodes + 1)
   let edges = 0
-  const mine = new Set<number>()
+  const peers = new Set<number>()
   for (let node = 1; node < nodes; node++) {
-    mine.clear()
+    peers.clear()
     const wanted = Math.min(dialled, node)
-    for (let tries = 0; mine.size < wanted && tries < 8 * dialled; tries++) {
-      const other = Math.floor(dice.next() * node)
-      if (mine.has(other) || (inbound[other] ?? 0) >= peersInMax) continue
-      mine.add(other)
+    for (let tries = 0; peers.size < wanted && tries < 8 * dialled; tries++) {
+      const other = Math.floor(random.next() * node)
+      if (peers.has(other) || (inbound[other] ?? 0) >= peersInMax) continue
+      peers.add(other)
       inbound[other] = (inbound[other] ?? 0) + 1
       from[edges] = node
       to[edges++] = other
@@ -38,7 +38,7 @@ export function growGraph(nodes: number, dice: Dice): Graph {
   return graphOf(nodes, { from, to, degree, edges })
 }
 
-/** Edges by number, and how many each node has. */
+/** An edge list with each node's degree. */
 export interface Edges {
   readonly from: Int32Array
   readonly to: Int32Array

@@ -4,7 +4,7 @@ import { Calendar } from './calendar.ts'
 import type { Graph } from './graph.ts'
 import { hopMs, type Outcome } from './outcome.ts'
 
-/** Bytes of the frames that carry one statement, its short id, and the question for it. */
+/** Frame sizes in bytes for one statement. */
 export interface Sizes {
   readonly push: number
   readonly have: number
@@ -17,64 +17,63 @@ interface Message {
   readonly to: number
 }
 
-/** Of every hundred nodes or messages, how many are dead or lost. */
+/** Fractions of dead nodes and lost messages. */
 export interface Weather {
   readonly deadShare: number
   readonly lostShare: number
 }
 
 /**
- * The same walk of one statement as `playReal`, in integers and for a million nodes: who has it
- * gives it to the numbers of `FANOUT`, who hears of it asks once. The bench plays both at sizes
- * where both can be played and prints them beside each other. Anti-entropy is left out here, so
- * what was missed stays missed and is printed.
+ * A lightweight model of `runRealGossip` that scales to a million nodes. Nodes forward according to
+ * `FANOUT` and request an announced statement once. Anti-entropy is omitted, so misses are never
+ * repaired.
  */
 export function playModel(
   graph: Graph,
-  dice: Dice,
-  given: { readonly spread: 'eager' | 'lazy'; readonly sizes: Sizes; readonly weather?: Weather }
+  random: Dice,
+  options: { readonly spread: 'eager' | 'lazy'; readonly sizes: Sizes; readonly weather?: Weather }
 ): Outcome {
-  const { deadShare, lostShare } = given.weather ?? { deadShare: 0, lostShare: 0 }
-  const calendar = new Calendar<Message>()
+  const { deadShare, lostShare } = options.weather ?? { deadShare: 0, lostShare: 0 }
+  const queue = new Calendar<Message>()
   const arrivedMs = new Float64Array(graph.nodes).fill(Infinity)
   const hops = new Int32Array(graph.nodes)
   const asked = new Uint8Array(graph.nodes)
   const dead = Uint8Array.from({ length: graph.nodes }, (_, node) =>
-    Number(node > 0 && dice.next() < deadShare)
+    Number(node > 0 && random.next() < deadShare)
   )
-  const heard: (number[] | undefined)[] = []
+  const pendingHaves: (number[] | undefined)[] = []
   let [bytes, copies] = [0, 0]
   const [pushes, haves] =
-    given.spread === 'eager' ? [FANOUT.eagerPush, FANOUT.eagerHave] : [0, FANOUT.lazyHave]
+    options.spread === 'eager' ? [FANOUT.eagerPush, FANOUT.eagerHave] : [0, FANOUT.lazyHave]
 
   const send = (tag: 'push' | 'have' | 'want', from: number, to: number, waitMs = 0): void => {
-    bytes += given.sizes[tag]
-    if (dead[to] === 1 || dice.next() < lostShare) return
-    calendar.at(calendar.nowMs + waitMs + hopMs(dice.next()), { tag, from, to })
+    bytes += options.sizes[tag]
+    if (dead[to] === 1 || random.next() < lostShare) return
+    queue.at(queue.nowMs + waitMs + hopMs(random.next()), { tag, from, to })
   }
-  const take = (node: number, from: number): void => {
+  const receive = (node: number, from: number): void => {
     copies += 1
     if (arrivedMs[node] !== Infinity) return
-    arrivedMs[node] = calendar.nowMs
+    arrivedMs[node] = queue.nowMs
     hops[node] = from < 0 ? 0 : (hops[from] ?? 0) + 1
-    const most = from < 0 ? FANOUT.ownPush : pushes + haves
-    const chosen = neighbours(graph, dice, { node, not: from, count: most })
+    const fanout = from < 0 ? FANOUT.ownPush : pushes + haves
+    const chosen = neighbours(graph, random, { node, not: from, count: fanout })
     const pushed = from < 0 ? chosen : chosen.slice(0, pushes)
     for (const to of pushed) send('push', node, to, FANOUT.gatherMs)
     if (from < 0 || chosen.length <= pushes) return
-    heard[node] = chosen.slice(pushes)
-    calendar.at(calendar.nowMs + FANOUT.flushMs, { tag: 'flush', from: node, to: node })
+    pendingHaves[node] = chosen.slice(pushes)
+    queue.at(queue.nowMs + FANOUT.flushMs, { tag: 'flush', from: node, to: node })
   }
-  take(0, -1)
-  calendar.play(Infinity, ({ tag, from, to }) => {
-    if (tag === 'push') take(to, from)
+  receive(0, -1)
+  queue.play(Infinity, ({ tag, from, to }) => {
+    if (tag === 'push') receive(to, from)
     else if (tag === 'flush') {
-      for (const peer of heard[to] ?? []) send('have', to, peer)
-      heard[to] = undefined
+      for (const peer of pendingHaves[to] ?? []) send('have', to, peer)
+      pendingHaves[to] = undefined
     } else if (tag === 'have') {
       if (arrivedMs[to] !== Infinity || asked[to] === 1) return
       asked[to] = 1
-      calendar.at(calendar.nowMs + FANOUT.askEveryMs, { tag: 'ask', from: to, to: from })
+      queue.at(queue.nowMs + FANOUT.askEveryMs, { tag: 'ask', from: to, to: from })
     } else if (tag === 'ask') {
       asked[from] = 0
       if (arrivedMs[from] === Infinity) send('want', from, to)
@@ -88,18 +87,18 @@ function sum(marks: Uint8Array): number {
   return marks.reduce((total, mark) => total + mark, 0)
 }
 
-/** `count` different neighbours at random, all of them if there are not more. */
+/** Picks up to `count` distinct random neighbours. */
 function neighbours(
   { starts, links }: Graph,
-  dice: Dice,
+  random: Dice,
   { node, not, count }: { node: number; not: number; count: number }
 ): number[] {
   const [from, to] = [starts[node] ?? 0, starts[node + 1] ?? 0]
   const left = Array.from(links.subarray(from, to)).filter((other) => other !== not)
   const picked: number[] = []
   while (picked.length < count && left.length > 0) {
-    const [one] = left.splice(Math.floor(dice.next() * left.length), 1)
-    if (one !== undefined) picked.push(one)
+    const [neighbour] = left.splice(Math.floor(random.next() * left.length), 1)
+    if (neighbour !== undefined) picked.push(neighbour)
   }
   return picked
 }

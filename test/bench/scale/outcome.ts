@@ -1,12 +1,12 @@
-/** How one statement went through a network. */
+/** Propagation results for one statement. */
 export interface Outcome {
   readonly nodes: number
   /** Milliseconds from its publication until each node had it; infinite where it never came. */
   readonly arrivedMs: Float64Array
-  /** Connections it passed on its way to the node that is farthest from its author. */
+  /** The largest hop count from the author. */
   readonly hops: number
   readonly bytes: number
-  /** Times that it arrived, for each node that has it. */
+  /** Total deliveries, including duplicates. */
   readonly copies: number
 }
 
@@ -23,18 +23,18 @@ export interface Row {
 
 export function rowOf(outcome: Outcome, how: string): Row {
   const { nodes, arrivedMs, hops, bytes, copies } = outcome
-  const there = arrivedMs.filter((ms) => Number.isFinite(ms)).toSorted()
+  const arrivals = arrivedMs.filter((ms) => Number.isFinite(ms)).toSorted()
   return {
     nodes,
     how,
-    medianMs: there[Math.floor(there.length / 2)] ?? 0,
-    lastMs: there.at(-1) ?? 0,
+    medianMs: arrivals[Math.floor(arrivals.length / 2)] ?? 0,
+    lastMs: arrivals.at(-1) ?? 0,
     hops,
-    reachedShare: there.length / nodes,
+    reachedShare: arrivals.length / nodes,
     bytesPerNode: bytes / nodes,
-    copies: copies / there.length
+    copies: copies / arrivals.length
   }
 }
 
-/** One hop over the Internet: 20 to 280 ms, as in docs/gossip.md. */
+/** Internet latency for one hop: 20 to 280 ms. */
 export const hopMs = (share: number): number => 20 + share * 260

@@ -14,19 +14,19 @@ import { hopMs, type Outcome } from './outcome.ts'
 
 const ref: SetRef = { type: 50, subject: alloc(8), a: 0, b: 0, c: 0 }
 const kthRank = alloc(8).fill(0xff)
-/** No authority statement passes here. */
+/** Stub: authority statements are not simulated. */
 const pull = { tell: () => undefined }
 
-/** Holds the one statement, or nothing yet. */
+/** A pool that holds at most one statement. */
 class OnePool implements EvidencePool {
   held: Bytes | null = null
   offers = 0
-  readonly #took: () => void
+  readonly #onAccept: () => void
   readonly #spread: 'eager' | 'lazy'
 
-  constructor(spread: 'eager' | 'lazy', took: () => void) {
+  constructor(spread: 'eager' | 'lazy', onAccept: () => void) {
     this.#spread = spread
-    this.#took = took
+    this.#onAccept = onAccept
   }
 
   offer(wire: Bytes): Offer {
@@ -34,7 +34,7 @@ class OnePool implements EvidencePool {
     const id = idOf(wire)
     if (this.held !== null) return { answer: 'duplicate', id, ref, spread: 'none' }
     this.held = wire
-    this.#took()
+    this.#onAccept()
     return { answer: 'accepted', id, ref, spread: this.#spread }
   }
 
@@ -54,46 +54,45 @@ class OnePool implements EvidencePool {
 }
 
 export interface Play {
-  /** The statement of the first node; null: nobody says anything. */
+  /** The statement the first node publishes; null for an idle network. */
   readonly item: Bytes | null
   readonly spread: 'eager' | 'lazy'
   readonly forMs: number
-  /** Whether a node holds a slot and proves it; absent: nobody does. */
+  /** Whether a node proves membership. Default: none does. */
   readonly isMember?: (node: number) => boolean
-  /** Whether a frame from one node to another is lost at that moment; absent: none is. */
+  /** Whether to drop a frame. Default: no loss. */
   readonly loses?: (from: number, to: number, nowMs: number) => boolean
 }
 
 /**
- * One statement through the very code that nodes run, `Spread` and `Walk`, on one calendar instead
- * of clocks and in memory instead of connections: every frame is encoded, counted and read. Without
- * an item nothing passes but anti-entropy.
+ * Propagates one statement through the real `Broadcast` and `AntiEntropy`, in memory and in
+ * simulated time. Every frame is encoded, counted and decoded.
  */
-export function playReal(graph: Graph, dice: Dice, given: Play): Outcome {
-  const calendar = new Calendar<() => void>()
-  const clock = clockOf(calendar)
+export function playReal(graph: Graph, dice: Dice, options: Play): Outcome {
+  const queue = new Calendar<() => void>()
+  const clock = clockOf(queue)
   const arrivedMs = new Float64Array(graph.nodes).fill(Infinity)
   const hops = new Int32Array(graph.nodes)
   let bytes = 0
   let sender = -1
   const nodes = Array.from({ length: graph.nodes }, (_, node) => {
-    const pool = new OnePool(given.spread, () => {
-      arrivedMs[node] = calendar.nowMs
+    const pool = new OnePool(options.spread, () => {
+      arrivedMs[node] = queue.nowMs
       hops[node] = sender < 0 ? 0 : (hops[sender] ?? 0) + 1
     })
     const hub = hubOf(clock, dice, pool)
-    const spread = new Spread(hub, (_peer, why) => {
-      throw new Error(why)
+    const spread = new Spread(hub, (_peer, reason) => {
+      throw new Error(reason)
     })
     const walk = new Walk(hub, spread)
-    // Cast: of the parts no more is asked here, since only evidence passes.
+    // Cast: evidence frames use only these handlers.
     return { pool, spread, walk, parts: { spread, walk, pull } as unknown as Parts }
   })
   const ends = Array.from({ length: graph.nodes }, () => new Map<number, Peer>())
   const deliver = (from: number, to: number, frame: Frame): void => {
     bytes += frame.bytes.byteLength
-    if (given.loses?.(from, to, calendar.nowMs) === true) return
-    calendar.at(calendar.nowMs + hopMs(dice.next()), () => {
+    if (options.loses?.(from, to, queue.nowMs) === true) return
+    queue.at(queue.nowMs + hopMs(dice.next()), () => {
       sender = from
       const peer = ends[to]?.get(from)
       const parts = nodes[to]?.parts
@@ -105,14 +104,14 @@ export function playReal(graph: Graph, dice: Dice, given: Play): Outcome {
       const other = graph.links[at] ?? 0
       const send = (number: FrameNumber, frame: Bytes): void =>
         deliver(node, other, { number, bytes: frame })
-      const peer = peerOf([node, other], given.isMember?.(other) === true, send)
+      const peer = peerOf([node, other], options.isMember?.(other) === true, send)
       ends[node]?.set(other, peer)
       nodes[node]?.spread.joined(peer)
       nodes[node]?.walk.joined(peer)
     }
   }
-  if (given.item !== null) nodes[0]?.spread.publish(given.item)
-  calendar.play(given.forMs, (happen) => happen())
+  if (options.item !== null) nodes[0]?.spread.publish(options.item)
+  queue.play(options.forMs, (callback) => callback())
   const copies = nodes.reduce((sum, { pool }) => sum + pool.offers, 0)
   for (const { spread, walk } of nodes) {
     spread.close()
@@ -132,14 +131,14 @@ interface Frame {
   readonly bytes: Bytes
 }
 
-/** A clock that shows the time of a calendar. */
-export function clockOf(calendar: Calendar<() => void>): Clock {
+/** A clock driven by an event queue. */
+export function clockOf(queue: Calendar<() => void>): Clock {
   return {
-    wallMs: () => 1_760_000_000_000 + calendar.nowMs,
-    steadyMs: () => calendar.nowMs,
+    wallMs: () => 1_760_000_000_000 + queue.nowMs,
+    steadyMs: () => queue.nowMs,
     after: (delayMs, fn) => {
       let cancelled = false
-      calendar.at(calendar.nowMs + delayMs, () => {
+      queue.at(queue.nowMs + delayMs, () => {
         if (!cancelled) fn()
       })
       return () => (cancelled = true)
@@ -147,7 +146,7 @@ export function clockOf(calendar: Calendar<() => void>): Clock {
   }
 }
 
-/** What evidence needs of a hub. */
+/** A minimal gossip context for evidence. */
 export function hubOf(clock: Clock, dice: Dice, pool: EvidencePool): Hub {
   const hub = {
     clock,
@@ -158,11 +157,11 @@ export function hubOf(clock: Clock, dice: Dice, pool: EvidencePool): Hub {
     accepted: () => undefined,
     authority: { heads: () => ({ trustVersion: 1, digest: alloc(32) }) }
   }
-  // Cast: the rest of a hub is about authority statements, of which none passes here.
+  // Cast: the other members serve only authority statements.
   return hub as unknown as Hub
 }
 
-/** The end of a connection at `node`; what it is given goes to `send`. */
+/** A fake connection from `node` to `other` that passes frames to `send`. */
 export function peerOf(
   [node, other]: readonly [number, number],
   isMember: boolean,
@@ -188,7 +187,7 @@ export function peerOf(
       if (number !== FRAME.heads) send(number, bytes)
     }
   }
-  // Cast: what `Spread` and `Walk` use of a peer.
+  // Cast: `Broadcast` and `AntiEntropy` use only these members.
   return facts as unknown as Peer
 }
 

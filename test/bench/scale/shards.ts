@@ -8,43 +8,42 @@ import { dialled, graphOf, type Graph } from './graph.ts'
 const network = alloc(32).fill(3)
 
 /**
- * Nodes that met in shards: each dials twelve of those who announce themselves under the topics it
- * looks up, one after the other. `bitsOf` says how many shards a node counts: its census is its
- * own, so not all count alike.
+ * Builds a graph with sharded discovery: each node dials twelve peers announced under its topics.
+ * `bitsOf` gives each node's shard bits, which vary with its own census.
  */
-export function growShards(nodes: number, dice: Dice, bitsOf: (node: number) => number): Graph {
+export function growShards(nodes: number, random: Dice, bitsOf: (node: number) => number): Graph {
   const [from, to] = [new Int32Array(nodes * dialled), new Int32Array(nodes * dialled)]
   const inbound = new Uint8Array(nodes)
   const degree = new Int32Array(nodes)
   let edges = 0
   const announced = new Map<string, number[]>()
   for (let node = 0; node < nodes; node++) {
-    const turn = Math.floor(dice.next() * 65_536)
+    const turn = Math.floor(random.next() * 65_536)
     const meetings = meetingsFor(network, keyOf(node), { bits: bitsOf(node), turn })
-    const looked = meetings.map(({ topic, announces }) => {
+    const lookups = meetings.map(({ topic, announces }) => {
       const name = toHex(topic)
       const there = announced.get(name) ?? []
       announced.set(name, there)
       return { there, announces }
     })
-    const mine = new Set<number>([node])
-    for (let tries = 0; mine.size <= dialled && tries < 8 * dialled; tries++) {
-      const { there = [] } = looked[Math.floor(dice.next() * looked.length)] ?? {}
-      const other = there[Math.floor(dice.next() * there.length)]
-      if (other === undefined || mine.has(other) || (inbound[other] ?? 0) >= peersInMax) continue
-      mine.add(other)
+    const peers = new Set<number>([node])
+    for (let tries = 0; peers.size <= dialled && tries < 8 * dialled; tries++) {
+      const { there = [] } = lookups[Math.floor(random.next() * lookups.length)] ?? {}
+      const other = there[Math.floor(random.next() * there.length)]
+      if (other === undefined || peers.has(other) || (inbound[other] ?? 0) >= peersInMax) continue
+      peers.add(other)
       inbound[other] = (inbound[other] ?? 0) + 1
       from[edges] = node
       to[edges++] = other
       degree[node] = (degree[node] ?? 0) + 1
       degree[other] = (degree[other] ?? 0) + 1
     }
-    for (const { there, announces } of looked) if (announces) there.push(node)
+    for (const { there, announces } of lookups) if (announces) there.push(node)
   }
   return graphOf(nodes, { from, to, degree, edges })
 }
 
-/** Of a fleet that is about to split once more half of the nodes know it, and half do not. */
+/** Models a shard split that only half of the nodes have noticed. */
 export const splitting =
   (bits: number) =>
   (node: number): number =>

@@ -1,10 +1,11 @@
+/** Settings and measurements shared by all distribution methods. */
 import type { Net } from './net.ts'
 import type { Proc } from './proc.ts'
 
-/** One way of spreading one file to `receivers` machines, each with the same uplink. */
+/** One run: a file is sent to `receivers` hosts with equal uplinks. */
 export interface Setting {
   readonly net: Net
-  /** A folder of this run. */
+  /** Temporary folder. */
   readonly scratch: string
   readonly receivers: number
   /** Bytes of the file. */
@@ -19,16 +20,16 @@ export interface Outcome {
   /** From the start until the last receiver has it. */
   readonly lastS: number
   readonly medianS: number
-  /** Left all uplinks, headers included; of it the seed's. */
+  /** Bytes sent by all hosts, including headers; `seedBytes` is the seed's part. */
   readonly sentBytes: number
   readonly seedBytes: number
-  /** Came to all receivers, without the headers of packets; null where nobody counts it. */
+  /** Bytes received, excluding packet headers; null if not measured. */
   readonly cameBytes: number | null
   readonly cpuS: number
   readonly note: string
 }
 
-/** No contest takes longer. */
+/** Timeout for one run. */
 export const limitMs = 290_000
 
 /** Counters of all uplinks and processes. */

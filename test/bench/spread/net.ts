@@ -1,31 +1,32 @@
+/** Builds an isolated network of Linux namespaces. */
 import { isInstalled, run, Failed } from '../delta/run.ts'
 
-/** A machine of its own as far as the network goes, with a capped uplink. */
+/** A simulated host with a capped uplink. */
 export interface Place {
   readonly namespace: string
   readonly address: string
 }
 
 export interface Net {
-  /** Where the meeting point is; its uplink has no cap. */
+  /** Hosts the DHT or tracker; its uplink is not capped. */
   readonly hub: Place
   readonly places: readonly Place[]
   readonly delayed: boolean
-  /** Bytes that left a place, with all headers. */
-  sent(place: Place): Promise<number>
+  /** Bytes sent by a host, including headers. */
+  sent(host: Place): Promise<number>
   close(): Promise<void>
 }
 
 /**
- * Outside of every private and reserved range, so that nodes treat it as the internet; each place
- * has a /24 of its own, as machines in different houses do: nodes keep few peers of one range.
+ * Not a private or reserved range, so nodes treat it as public. Each host gets its own /24 because
+ * nodes limit peers per range.
  */
 const subnet = '44.128'
-/** What may go out at once, and wait. */
+/** Token bucket size and queue limit. */
 const burst = ['burst', '32kb', 'latency', '200ms']
 const delayMs = 10
 
-/** Why there can be no namespaces here; null if there can. */
+/** Returns the reason namespaces are unavailable, or null. */
 export async function whyNoNet(): Promise<string | null> {
   if (process.platform !== 'linux') return 'network namespaces need Linux'
   if (process.getuid?.() !== 0) return 'network namespaces need root'
@@ -39,48 +40,48 @@ export async function whyNoNet(): Promise<string | null> {
 
 /** One bridge in its own namespace, and `count` others on it; nothing of the host is touched. */
 export async function makeNet(count: number, uplinkMbit: number): Promise<Net> {
-  const top = `upsw${process.pid}`
-  const hub = { namespace: `${top}h`, address: `${subnet}.0.1` }
+  const prefix = `upsw${process.pid}`
+  const hub = { namespace: `${prefix}h`, address: `${subnet}.0.1` }
   const places = Array.from({ length: count }, (_, i) => ({
-    namespace: `${top}n${i}`,
+    namespace: `${prefix}n${i}`,
     address: `${subnet}.${1 + i}.1`
   }))
   const close = async (): Promise<void> => {
     for (const { namespace } of [...places, hub]) await run('ip', ['netns', 'del', namespace])
   }
-  const made: string[] = []
+  const created: string[] = []
   try {
-    await addNamespace(hub.namespace, made)
+    await addNamespace(hub.namespace, created)
     await ip(hub, 'link add br0 type bridge')
     await ip(hub, `addr add ${hub.address}/16 dev br0`)
     await ip(hub, 'link set br0 up')
     let delayed = true
-    for (const [i, place] of places.entries()) {
-      await addNamespace(place.namespace, made)
-      await ip(hub, `link add v${i} type veth peer name eth0 netns ${place.namespace}`)
+    for (const [i, host] of places.entries()) {
+      await addNamespace(host.namespace, created)
+      await ip(hub, `link add v${i} type veth peer name eth0 netns ${host.namespace}`)
       await ip(hub, `link set v${i} master br0 up`)
-      await ip(place, `addr add ${place.address}/16 dev eth0`)
-      await ip(place, 'link set eth0 up')
-      delayed = (await cap(place, uplinkMbit)) && delayed
+      await ip(host, `addr add ${host.address}/16 dev eth0`)
+      await ip(host, 'link set eth0 up')
+      delayed = (await cap(host, uplinkMbit)) && delayed
     }
     return { hub, places, delayed, sent: sentBy, close }
   } catch (error) {
-    for (const namespace of made) await run('ip', ['netns', 'del', namespace])
+    for (const namespace of created) await run('ip', ['netns', 'del', namespace])
     throw error
   }
 }
 
-async function addNamespace(namespace: string, made: string[]): Promise<void> {
+async function addNamespace(namespace: string, created: string[]): Promise<void> {
   await run('ip', ['netns', 'add', namespace])
-  made.push(namespace)
+  created.push(namespace)
   await run('ip', ['-n', namespace, 'link', 'set', 'lo', 'up'])
 }
 
-async function ip({ namespace }: Place, what: string): Promise<string> {
-  return await run('ip', ['-n', namespace, ...what.split(' ')])
+async function ip({ namespace }: Place, command: string): Promise<string> {
+  return await run('ip', ['-n', namespace, ...command.split(' ')])
 }
 
-/** The uplink; and the way of a packet, where the kernel has netem. */
+/** Caps the uplink and adds latency. Returns false if the kernel lacks netem. */
 async function cap({ namespace }: Place, uplinkMbit: number): Promise<boolean> {
   const add = ['-n', namespace, 'qdisc', 'add', 'dev', 'eth0']
   const rate = ['tbf', 'rate', `${uplinkMbit}mbit`, ...burst]
@@ -94,8 +95,8 @@ async function cap({ namespace }: Place, uplinkMbit: number): Promise<boolean> {
   }
 }
 
-async function sentBy(place: Place): Promise<number> {
-  const text = await ip(place, '-s -j link show eth0')
+async function sentBy(host: Place): Promise<number> {
+  const text = await ip(host, '-s -j link show eth0')
   const [found] = JSON.parse(text) as { readonly stats64: { readonly tx: { bytes: number } } }[]
   return found?.stats64.tx.bytes ?? 0
 }

@@ -9,17 +9,17 @@ const plain = fileURLToPath(new URL('./plain.js', import.meta.url))
 const startMs = 60_000
 const trackerPort = 6_969
 
-/** One web server with the same uplink as everybody. */
+/** The HTTP baseline: one server with the same uplink as the receivers. */
 export async function runHttp(setting: Setting, file: string): Promise<Outcome> {
   const { net, scratch } = setting
-  const [seedPlace, ...places] = net.places
-  if (seedPlace === undefined) throw new Error('there is no place for the server')
-  const procs = [new Proc(seedPlace, [process.execPath, plain, 'serve', file])]
+  const [seedHost, ...hosts] = net.places
+  if (seedHost === undefined) throw new Error('no host for the server')
+  const procs = [new Proc(seedHost, [process.execPath, plain, 'serve', file])]
   try {
     await procs[0]?.next(startMs)
-    for (const [i, place] of places.entries()) {
-      const url = `http://${seedPlace.address}:8080/`
-      procs.push(new Proc(place, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)]))
+    for (const [i, host] of hosts.entries()) {
+      const url = `http://${seedHost.address}:8080/`
+      procs.push(new Proc(host, [process.execPath, plain, 'get', url, join(scratch, `got-${i}`)]))
     }
     const clients = procs.slice(1)
     for (const client of clients) await client.next(startMs)
@@ -28,8 +28,8 @@ export async function runHttp(setting: Setting, file: string): Promise<Outcome> 
     for (const client of clients) client.tell('go')
     const doneS = await Promise.all(
       clients.map(async (client) => {
-        const said = (await client.next(limitMs)) as { readonly failed?: string }
-        if (said.failed !== undefined) throw new Error(said.failed)
+        const message = (await client.next(limitMs)) as { readonly failed?: string }
+        if (message.failed !== undefined) throw new Error(message.failed)
         return meter.seconds
       })
     )
@@ -39,11 +39,11 @@ export async function runHttp(setting: Setting, file: string): Promise<Outcome> 
   }
 }
 
-/** BitTorrent: aria2 everywhere, with a tracker that knows all of them. */
+/** The BitTorrent baseline: aria2 on every host, with one tracker. */
 export async function runAria2(setting: Setting, file: string): Promise<Outcome> {
   const { net, scratch } = setting
-  const [seedPlace, ...places] = net.places
-  if (seedPlace === undefined) throw new Error('there is no place for the seed')
+  const [seedHost, ...hosts] = net.places
+  if (seedHost === undefined) throw new Error('no host for the seed')
   const tracker = `http://${net.hub.address}:${trackerPort}/announce`
   const torrent = join(scratch, 'one.torrent')
   const content = new Uint8Array(await readFile(file))
@@ -54,21 +54,21 @@ export async function runAria2(setting: Setting, file: string): Promise<Outcome>
   const procs: Proc[] = []
   try {
     await tracking.next(startMs)
-    procs.push(new Proc(seedPlace, aria2(dirname(file), torrent, ['--check-integrity=true'])))
+    procs.push(new Proc(seedHost, aria2(dirname(file), torrent, ['--check-integrity=true'])))
     await new Promise((resolve) => setTimeout(resolve, 3_000))
-    const folders = places.map((_, i) => join(scratch, `aria-${i}`))
+    const folders = hosts.map((_, i) => join(scratch, `aria-${i}`))
     for (const folder of folders) await mkdir(folder)
     const meter = new Meter(net, procs)
     await meter.start()
     const flags = folders.map((folder) => `${folder}.done`)
-    for (const [i, place] of places.entries()) {
+    for (const [i, host] of hosts.entries()) {
       const hooked = [`--on-bt-download-complete=${hook}`]
       const env = { BENCH_DONE: flags[i] ?? '' }
-      procs.push(new Proc(place, aria2(folders[i] ?? '', torrent, hooked), env))
+      procs.push(new Proc(host, aria2(folders[i] ?? '', torrent, hooked), env))
     }
     const doneS = await Promise.all(
       flags.map(async (flag) => {
-        await appeared(flag)
+        await waitForFile(flag)
         return meter.seconds
       })
     )
@@ -84,7 +84,7 @@ function aria2(folder: string, torrent: string, more: readonly string[]): readon
   return ['aria2c', ...quiet, ...seeding, ...more, '-d', folder, torrent]
 }
 
-async function appeared(path: string): Promise<void> {
+async function waitForFile(path: string): Promise<void> {
   const endMs = performance.now() + limitMs
   while (performance.now() < endMs) {
     const found = await stat(path).catch(() => null)

@@ -16,22 +16,22 @@ import type { Artifact } from '../../../lib/records/authority/release.ts'
 import { foundNetwork, testNowMs, wire as bytesOf } from '../../tools/people.ts'
 
 /**
- * One node of a network as far as bytes go: real wire, real store. The seed publishes a folder; the
- * others fetch it when they are told, and serve what they have.
+ * A benchmark node with a real gossip network and store. The seed publishes TREE; the others fetch
+ * it on request and serve their blocks.
  *
  *   node peer.js FOLDER BOOTSTRAP [TREE]
  */
 const [folder = '', bootstrap = '', tree] = process.argv.slice(2)
 const platform = 'linux-x64'
 
-const say = (value: unknown): void => {
+const report = (value: unknown): void => {
   process.stdout.write(`${JSON.stringify(value)}\n`)
 }
 
-/** Of these encrypted streams only what they count is of use here. */
+/** Encrypted streams, kept for their byte counters. */
 const streams: { readonly rawBytesRead: number }[] = []
 
-/** The machine's clock at the date of the network's papers; its timers keep the process alive. */
+/** Real time, offset to the date of the test statements. Timers keep the process alive. */
 const real = realClock()
 const clock: Clock = {
   wallMs: () => testNowMs + real.steadyMs(),
@@ -42,7 +42,7 @@ const clock: Clock = {
   }
 }
 
-/** How an artifact is told from the seed to the others, in place of a signed release. */
+/** An artifact as JSON, sent in place of a signed release. */
 export interface Told {
   readonly digest: string
   readonly entries: number
@@ -50,12 +50,12 @@ export interface Told {
   readonly core: { readonly key: string; readonly blocks: number; readonly bytes: number }
 }
 
-function told(artifact: Artifact): Told {
+function serialize(artifact: Artifact): Told {
   const { treeDigest, entries, bytes, tree: core } = artifact
   return { digest: toHex(treeDigest), entries, bytes, core: { ...core, key: toHex(core.key) } }
 }
 
-function heard({ digest, entries, bytes, core }: Told): Artifact {
+function deserialize({ digest, entries, bytes, core }: Told): Artifact {
   const ref = { ...core, key: fromHex(core.key) }
   const id = { component: '', platform, treeDigest: fromHex(digest) }
   return { ...id, entries, bytes, tree: ref, patch: null }
@@ -102,14 +102,14 @@ async function openStore(wire: Wire): Promise<Store> {
   return store
 }
 
-/** What came over all connections so far, without the headers of packets. */
-function cameBytes(): number {
+/** Total bytes received, excluding packet headers. */
+function receivedBytes(): number {
   return streams.reduce((sum, stream) => sum + stream.rawBytesRead, 0)
 }
 
-/** Said once a second: how many peers there are. */
+/** Reports the peer count every second. */
 function countPeers(wire: Wire): void {
-  say({ peers: wire.peers().length })
+  report({ peers: wire.peers().length })
   clock.after(SECOND, () => countPeers(wire))
 }
 
@@ -121,18 +121,18 @@ if (tree !== undefined) {
   await store.buildTreeCore(pack)
   const { treeDigest, entries, bytes, core } = pack
   const artifact = { component: '', platform, treeDigest, entries, bytes, tree: core, patch: null }
-  say({ published: told(artifact) })
+  report({ published: serialize(artifact) })
 } else {
-  say({ open: true })
+  report({ open: true })
 }
 countPeers(wire)
 createInterface({ input: process.stdin }).on('line', (line) => {
-  const artifact = heard(JSON.parse(line) as Told)
-  const before = cameBytes()
+  const artifact = deserialize(JSON.parse(line) as Told)
+  const before = receivedBytes()
   store
     .fetchTree(artifact, { into: join(folder, 'tree') })
-    .then(() => say({ done: true, came: cameBytes() - before }))
-    .catch((error: unknown) => say({ failed: String(error) }))
+    .then(() => report({ done: true, came: receivedBytes() - before }))
+    .catch((error: unknown) => report({ failed: String(error) }))
 })
 
 function noop(): void {}

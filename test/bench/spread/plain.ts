@@ -4,13 +4,13 @@ import { pipeline } from 'node:stream/promises'
 import { decodePeers, encodeAnswer, type TrackedPeer } from './torrent.ts'
 
 /**
- * The other ways: one web server, who fetches from it, and a tracker.
+ * The HTTP server, HTTP client and BitTorrent tracker used by the baselines.
  *
  *   node plain.js serve FILE | get URL FILE | track PORT
  */
-const [deed, one = '', two = ''] = process.argv.slice(2)
+const [command, arg1 = '', arg2 = ''] = process.argv.slice(2)
 
-const say = (value: unknown): void => {
+const report = (value: unknown): void => {
   process.stdout.write(`${JSON.stringify(value)}\n`)
 }
 
@@ -18,21 +18,21 @@ function serve(file: string): void {
   const server = createServer((_, response) => {
     pipeline(createReadStream(file), response).catch(() => response.destroy())
   })
-  server.listen(8_080, () => say({ open: true }))
+  server.listen(8_080, () => report({ open: true }))
 }
 
-function fetchWhenTold(url: string, file: string): void {
+function fetchOnSignal(url: string, file: string): void {
   process.stdin.once('data', () => {
     get(url, (response) => {
       pipeline(response, createWriteStream(file))
-        .then(() => say({ done: true }))
-        .catch((error: unknown) => say({ failed: String(error) }))
+        .then(() => report({ done: true }))
+        .catch((error: unknown) => report({ failed: String(error) }))
     })
   })
-  say({ open: true })
+  report({ open: true })
 }
 
-/** Tells everybody of everybody. */
+/** A tracker that returns all known peers. */
 function track(port: number): void {
   const peers = new Map<string, TrackedPeer>()
   const server = createServer((request, response) => {
@@ -40,9 +40,9 @@ function track(port: number): void {
     peers.set(peer.host, peer)
     response.end(encodeAnswer([...peers.values()]))
   })
-  server.listen(port, () => say({ open: true }))
+  server.listen(port, () => report({ open: true }))
 }
 
-if (deed === 'serve') serve(one)
-else if (deed === 'get') fetchWhenTold(one, two)
-else track(Number(one))
+if (command === 'serve') serve(arg1)
+else if (command === 'get') fetchOnSignal(arg1, arg2)
+else track(Number(arg1))

@@ -7,11 +7,11 @@ import type { Place } from './net.ts'
 /** Ticks of the counters of /proc per second. */
 const ticksPerSecond = 100
 
-/** A process at a place. It says one JSON value per line, and is told in the same way. */
+/** A process in a network namespace that exchanges JSON lines over stdio. */
 export class Proc {
   readonly place: Place
   readonly #child: ChildProcessByStdio<Writable, Readable, null>
-  readonly #heard: unknown[] = []
+  readonly #messages: unknown[] = []
   readonly #waits: { resolve(value: unknown): void; reject(error: Error): void }[] = []
   #end: string | null = null
 
@@ -26,9 +26,9 @@ export class Proc {
       env: { ...process.env, ...env }
     })
     this.#child.stdin.on('error', noop)
-    createInterface({ input: this.#child.stdout }).on('line', (line) => this.#hear(line))
+    createInterface({ input: this.#child.stdout }).on('line', (line) => this.#onLine(line))
     this.#child.once('close', (code) => {
-      this.#end = `a process of the bench ended with ${code}`
+      this.#end = `benchmark process exited with ${code}`
       for (const wait of this.#waits.splice(0)) wait.reject(new Error(this.#end))
     })
   }
@@ -37,13 +37,13 @@ export class Proc {
     this.#child.stdin.write(`${JSON.stringify(value)}\n`)
   }
 
-  /** What it says next; throws when it has ended, or says nothing in time. */
+  /** Returns the next message. Throws on exit or timeout. */
   async next(withinMs: number): Promise<unknown> {
-    if (this.#heard.length > 0) return this.#heard.shift()
+    if (this.#messages.length > 0) return this.#messages.shift()
     if (this.#end !== null) throw new Error(this.#end)
     return await new Promise<unknown>((resolve, reject) => {
       const timer = setTimeout(
-        () => reject(new Error('a process of the bench is silent')),
+        () => reject(new Error('benchmark process timed out')),
         withinMs
       )
       const done = (): void => clearTimeout(timer)
@@ -60,7 +60,6 @@ export class Proc {
     })
   }
 
-  /** Seconds of CPU it has taken. */
   async cpuSeconds(): Promise<number> {
     const stat = await readFile(`/proc/${this.#child.pid}/stat`, 'utf8')
     const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
@@ -74,12 +73,12 @@ export class Proc {
     await ended
   }
 
-  #hear(line: string): void {
-    // other programs print other things
+  #onLine(line: string): void {
+    // Ignore output from third-party programs.
     if (!line.startsWith('{')) return
     const value: unknown = JSON.parse(line)
     const wait = this.#waits.shift()
-    if (wait === undefined) this.#heard.push(value)
+    if (wait === undefined) this.#messages.push(value)
     else wait.resolve(value)
   }
 }

@@ -1,3 +1,4 @@
+/** Minimal BitTorrent metainfo and tracker encoding. */
 import { createHash } from 'node:crypto'
 import { concat, fromText, type Bytes } from '../../../lib/base/bytes.ts'
 
@@ -7,12 +8,12 @@ const interval = 5
 
 type Bencoded = number | string | Bytes | { readonly [key: string]: Bencoded }
 
-/** Keys of a dictionary must stand in order; here they are written so. */
+/** Callers must supply dictionary keys in sorted order. */
 function bencode(value: Bencoded): Bytes {
   if (typeof value === 'number') return fromText(`i${value}e`)
   if (typeof value === 'string') return bencode(fromText(value))
   if (value instanceof Uint8Array) return concat([fromText(`${value.byteLength}:`), value])
-  const parts = Object.entries(value).flatMap(([key, one]) => [bencode(key), bencode(one)])
+  const parts = Object.entries(value).flatMap(([key, item]) => [bencode(key), bencode(item)])
   return concat([fromText('d'), ...parts, fromText('e')])
 }
 
@@ -37,7 +38,7 @@ export interface TrackedPeer {
   readonly port: number
 }
 
-/** Who announces itself with this request. */
+/** Extracts the peer from an announce request. */
 export function decodePeers(url: string, remote: string): TrackedPeer {
   const { searchParams } = new URL(url, 'http://tracker')
   return { host: remote.replace('::ffff:', ''), port: Number(searchParams.get('port')) }
