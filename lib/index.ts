@@ -1,4 +1,4 @@
-/** Upswell for programs: everything that may be imported from the package, by name. */
+/** The package's public API. */
 export { EXIT, type Code } from './base/codes.ts'
 export { isOtaError, OtaError, type Facts } from './base/errors.ts'
 export { connect } from './subscribe/link.ts'

@@ -1,39 +1,40 @@
+/** Graceful shutdown of a server without losing requests. */
 import type { Server as HttpServer, IncomingMessage, ServerResponse } from 'node:http'
 import { Server, type Socket } from 'node:net'
 import { Server as TlsServer } from 'node:tls'
 import { currentLife } from './life.ts'
 
 export interface DrainOptions {
-  /** How long a kept connection may still bring a request; at least the clients' think time. */
+  /** How long an idle keep-alive connection stays open. Should cover the clients' think time. */
   readonly lingerMs?: number
-  /** What is still open by then is answered "upgraded", or cut off. */
+  /** Deadline after which remaining requests receive a 503 or are disconnected. */
   readonly drainMaxMs?: number
 }
 
-const lookMs = 20
-/** As long as an answer may still sit in buffers after it ended. */
+const pollMs = 20
+/** Time allowed for a finished response to leave the buffers. */
 const flushMs = 50
 
-/** A session of HTTP/2: `close` lets its streams finish and takes no new ones. */
+/** An HTTP/2 session. `close` lets its streams finish and refuses new ones. */
 interface Session {
   close(): void
 }
 
 type HttpLike = Pick<HttpServer, 'closeIdleConnections' | 'closeAllConnections'>
 
-interface Kept {
-  /** Requests that have no whole answer yet. */
+interface ConnectionState {
+  /** Number of requests without a complete response. */
   open: number
-  /** Left HTTP, as a WebSocket does: it ends when it ends. */
+  /** Not plain HTTP (a WebSocket, for example), so never considered idle. */
   raw: boolean
-  /** Bytes read when the last request came in; more of them are a request under way. */
+  /** Bytes read when the last response ended; more indicate an incoming request. */
   seen: number
   sinceMs: number
 }
 
-/** What is known of a server's connections. */
-class Track {
-  readonly sockets = new Map<Socket, Kept>()
+/** Tracks a server's connections and pending responses. */
+class ConnectionTracker {
+  readonly sockets = new Map<Socket, ConnectionState>()
   readonly sessions = new Set<Session>()
   readonly answers = new Set<ServerResponse>()
   readonly #isHttp: boolean
@@ -50,123 +51,123 @@ class Track {
     server.prependListener('session', (session: Session) => this.sessions.add(session))
     if (!this.#isHttp) return
     server.prependListener('request', (request: IncomingMessage, response: ServerResponse) => {
-      this.#take(request, response)
+      this.#onRequest(request, response)
     })
-    const left = (request: IncomingMessage): void => {
-      const kept = this.sockets.get(request.socket)
-      if (kept !== undefined) kept.raw = true
+    const markRaw = (request: IncomingMessage): void => {
+      const connection = this.sockets.get(request.socket)
+      if (connection !== undefined) connection.raw = true
     }
-    // Listening for these where nobody else does would change what Node does with them.
+    // Adding the first listener for these events would change how Node handles them.
     for (const name of ['upgrade', 'connect']) {
-      if (server.listenerCount(name) > 0) server.prependListener(name, left)
-      else alsoAt(server, name, left)
+      if (server.listenerCount(name) > 0) server.prependListener(name, markRaw)
+      else addWhenListened(server, name, markRaw)
     }
   }
 
-  /** Whether it may be ended without anything being lost that the server knows of. */
+  /** Whether the socket can be closed without losing a known request. */
   isIdle(socket: Socket, lingerMs: number): boolean {
-    const kept = this.sockets.get(socket)
-    if (kept === undefined || kept.raw || kept.open > 0) return false
-    return socket.bytesRead <= kept.seen && performance.now() - kept.sinceMs >= lingerMs
+    const connection = this.sockets.get(socket)
+    if (connection === undefined || connection.raw || connection.open > 0) return false
+    return socket.bytesRead <= connection.seen && performance.now() - connection.sinceMs >= lingerMs
   }
 
-  #take(request: IncomingMessage, response: ServerResponse): void {
+  #onRequest(request: IncomingMessage, response: ServerResponse): void {
     const { socket } = request
-    const kept = this.sockets.get(socket)
-    if (kept === undefined) return
-    kept.open++
+    const connection = this.sockets.get(socket)
+    if (connection === undefined) return
+    connection.open++
     this.answers.add(response)
     const writeHead = response.writeHead.bind(response)
-    const tell = (...args: unknown[]): ServerResponse => {
-      // Only with the last answer: requests behind it on the same connection would be dropped.
-      if (this.closing && kept.open === 1) response.setHeader('connection', 'close')
+    const writeHeadWithClose = (...args: unknown[]): ServerResponse => {
+      // Only on the last response, or pipelined requests would be dropped.
+      if (this.closing && connection.open === 1) response.setHeader('connection', 'close')
       return Reflect.apply(writeHead, response, args)
     }
-    Object.assign(response, { writeHead: tell })
+    Object.assign(response, { writeHead: writeHeadWithClose })
     response.once('close', () => {
       this.answers.delete(response)
-      kept.open--
-      kept.seen = socket.bytesRead
-      kept.sinceMs = performance.now()
+      connection.open--
+      connection.seen = socket.bytesRead
+      connection.sinceMs = performance.now()
     })
   }
 }
 
-const tracks = new WeakMap<Server, Track>()
+const trackers = new WeakMap<Server, ConnectionTracker>()
 
 /**
- * Watches the connections of a server from here on, so that `drain` knows which of them wait for an
- * answer. Call it before the server listens; `Door` does.
+ * Starts tracking a server's connections, so that `drain` knows which have pending requests. Call
+ * it before the server listens. `Door` does this automatically.
  */
 export function track(server: Server): void {
-  if (!tracks.has(server)) tracks.set(server, new Track(server))
+  if (!trackers.has(server)) trackers.set(server, new ConnectionTracker(server))
 }
 
 /**
- * Lets a server come to its end without losing a request: it takes no more connections, the last
- * answer on each says `Connection: close`, and a kept one without a request for `lingerMs` (1.5 s)
- * is ended. What does not end by itself, as a WebSocket or a long download, is cut off after
- * `drainMaxMs` (30 s); a request without any answer by then gets 503 with `OTA-Upgraded: N`, the
- * number of the life that had it: whoever asked knows that a later version is there, and that this
- * one may have begun. Resolves with the number of connections cut off.
+ * Shuts a server down gracefully. It stops accepting, sends `Connection: close` with the last
+ * response on each connection, and closes connections idle for `lingerMs` (1.5 s). The rest, such
+ * as WebSockets or long downloads, are destroyed after `drainMaxMs` (30 s). A request still
+ * unanswered then gets a 503 with `OTA-Upgraded: N`, this process's incarnation number: a newer
+ * version is available, and the request may have been partly processed. Resolves to the number of
+ * connections destroyed.
  */
 export async function drain(server: Server, options: DrainOptions = {}): Promise<number> {
   const { lingerMs = 1_500, drainMaxMs = 30_000 } = options
-  const known = tracks.get(server)
+  const existing = trackers.get(server)
   track(server)
-  const found = tracks.get(server)
-  if (found === undefined) return 0
-  found.closing = true
-  const begunMs = performance.now()
+  const tracker = trackers.get(server)
+  if (tracker === undefined) return 0
+  tracker.closing = true
+  const startMs = performance.now()
   if (server.listening) Server.prototype.close.call(server)
-  for (const session of found.sessions) session.close()
-  while ((await count(server)) > 0) {
-    const goneMs = performance.now() - begunMs
-    if (goneMs >= drainMaxMs) break
-    // Of connections from before the tracking only Node knows whether they are idle.
-    if (known === undefined && goneMs >= lingerMs && isHttp(server)) server.closeIdleConnections()
-    if (goneMs >= lingerMs) endIdle(found, Math.min(lingerMs, drainMaxMs - goneMs))
-    await pause(Math.min(lookMs, Math.max(1, drainMaxMs - goneMs)))
+  for (const session of tracker.sessions) session.close()
+  while ((await countConnections(server)) > 0) {
+    const elapsedMs = performance.now() - startMs
+    if (elapsedMs >= drainMaxMs) break
+    // Only Node knows whether connections opened before tracking are idle.
+    if (existing === undefined && elapsedMs >= lingerMs && isHttp(server)) server.closeIdleConnections()
+    if (elapsedMs >= lingerMs) endIdle(tracker, Math.min(lingerMs, drainMaxMs - elapsedMs))
+    await sleep(Math.min(pollMs, Math.max(1, drainMaxMs - elapsedMs)))
   }
-  const left = await count(server)
-  await sayUpgraded(found.answers)
-  for (const socket of found.sockets.keys()) socket.destroy()
+  const remaining = await countConnections(server)
+  await respondUpgraded(tracker.answers)
+  for (const socket of tracker.sockets.keys()) socket.destroy()
   if (isHttp(server)) server.closeAllConnections()
-  return left
+  return remaining
 }
 
-function endIdle(found: Track, lingerMs: number): void {
-  for (const socket of found.sockets.keys()) {
-    if (!found.isIdle(socket, Math.max(flushMs, lingerMs))) continue
-    // One that does not answer to the end of the stream is not waited for.
+function endIdle(tracker: ConnectionTracker, lingerMs: number): void {
+  for (const socket of tracker.sockets.keys()) {
+    if (!tracker.isIdle(socket, Math.max(flushMs, lingerMs))) continue
+    // Do not wait for the client to close its side.
     socket.end()
     socket.destroySoon()
   }
 }
 
-/** The last word to those who wait; one that was begun cannot be taken back, and breaks off. */
-async function sayUpgraded(answers: ReadonlySet<ServerResponse>): Promise<void> {
-  const silent = [...answers].filter(({ headersSent }) => !headersSent)
-  if (silent.length === 0) return
+/** Sends a 503 for each unanswered request. Responses already started cannot be replaced. */
+async function respondUpgraded(responses: ReadonlySet<ServerResponse>): Promise<void> {
+  const unanswered = [...responses].filter(({ headersSent }) => !headersSent)
+  if (unanswered.length === 0) return
   const body = JSON.stringify({ code: 'UPGRADED', incarnation: currentLife() })
-  const head = {
+  const headers = {
     connection: 'close',
     'content-type': 'application/json',
     'content-length': body.length,
     'retry-after': '0',
     'ota-upgraded': currentLife()
   }
-  for (const response of silent) response.writeHead(503, head).end(body)
-  await pause(flushMs)
+  for (const response of unanswered) response.writeHead(503, headers).end(body)
+  await sleep(flushMs)
 }
 
-/** Servers of `node:https` are none of `node:http`, and have the same two functions. */
+/** Checks by shape, because an HTTPS server is not an instance of `http.Server`. */
 function isHttp(server: Server): server is Server & HttpLike {
   return 'closeIdleConnections' in server && 'closeAllConnections' in server
 }
 
-/** Listens too as soon as somebody else does. */
-function alsoAt(server: Server, name: string, listener: (request: IncomingMessage) => void): void {
+/** Adds `listener` once another listener is registered for the event. */
+function addWhenListened(server: Server, name: string, listener: (request: IncomingMessage) => void): void {
   let isAdded = false
   server.on('newListener', (added) => {
     if (isAdded || added !== name) return
@@ -175,13 +176,13 @@ function alsoAt(server: Server, name: string, listener: (request: IncomingMessag
   })
 }
 
-async function count(server: Server): Promise<number> {
+async function countConnections(server: Server): Promise<number> {
   return await new Promise((resolve) => {
     server.getConnections((error, connections) => resolve(error === null ? connections : 0))
   })
 }
 
-async function pause(ms: number): Promise<void> {
+async function sleep(ms: number): Promise<void> {
   await new Promise((resolve) => {
     setTimeout(resolve, ms)
   })

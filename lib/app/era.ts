@@ -1,43 +1,43 @@
 import { readFileSync } from 'node:fs'
 
-/** Words that the node has for an era, as they stand in its list and in the verbs of the stream. */
+/** An era's status, as given in the node's era list and on the control stream. */
 export type EraWord = 'announced' | 'dated' | 'active' | 'off'
 
-/** Both behaviours in one program: the old one until an era begins, the new one from then on. */
+/** Lets an app switch behaviour when a network-wide era begins. */
 export interface Era {
-  /** The era that began last, or null: none has. */
+  /** The most recently activated era, or null. */
   current(): string | null
-  /** Whether an era is in force. */
+  /** Whether the era is active. */
   has(name: string): boolean
-  /** Names of those in force, in the order in which they began. */
+  /** Names of the active eras, in order of activation. */
   readonly active: readonly string[]
-  /** When an announced era begins: `time:N` in unix ms or `height:N`; null: nobody has said. */
+  /** When an announced era begins: `time:N` (unix ms) or `height:N`; null if not yet scheduled. */
   date(name: string): string | null
   /**
-   * Calls `fn` with the name of each era as it begins, once; `announced` before that, when the node
-   * first hears of one. Returns how to stop.
+   * Calls `fn` once with each era's name when it begins (`switch`) or first becomes known
+   * (`announced`). Returns a function that unsubscribes.
    */
   on(event: 'switch' | 'announced', fn: (name: string) => void): () => void
   /**
-   * Tells the node a counter, as the height of a block about to be handled. An era that it dates
-   * begins here and now, before this returns, so that every node switches at the same block.
+   * Reports a counter, such as the height of the next block. An era scheduled for that value begins
+   * before this returns, so every node switches at the same block.
    */
   count(counter: string, value: number): void
 }
 
-/** Eras as the node tells of them; `tell` passes a counter on. */
+/** Tracks eras from the node's messages. */
 export class EraBook implements Era {
-  readonly #tell: (counter: string, value: number) => void
+  readonly #reportCounter: (counter: string, value: number) => void
   readonly #active: string[] = []
   readonly #dates = new Map<string, string | null>()
   readonly #listeners = { switch: new Set<Listener>(), announced: new Set<Listener>() }
 
-  /** `list`: what the node has written down for who has just started. */
-  constructor(list: string, tell: (counter: string, value: number) => void) {
-    this.#tell = tell
+  /** `list` is the content of the node's era file at startup. */
+  constructor(list: string, reportCounter: (counter: string, value: number) => void) {
+    this.#reportCounter = reportCounter
     for (const line of list.split('\n')) {
-      const [word = '', name = '', date = ''] = line.split(' ')
-      if (name !== '' && isWord(word)) this.take(word, name, date)
+      const [status = '', name = '', date = ''] = line.split(' ')
+      if (name !== '' && isListedStatus(status)) this.take(status, name, date)
     }
   }
 
@@ -64,36 +64,36 @@ export class EraBook implements Era {
 
   count(counter: string, value: number): void {
     for (const [name, date] of this.#dates) {
-      const [source, at] = date?.split(':') ?? []
-      const isIts = source === counter && counter !== 'time'
-      if (isIts && value >= Number(at)) this.take('active', name, '')
+      const [source, threshold] = date?.split(':') ?? []
+      const usesCounter = source === counter && counter !== 'time'
+      if (usesCounter && value >= Number(threshold)) this.take('active', name, '')
     }
-    this.#tell(counter, value)
+    this.#reportCounter(counter, value)
   }
 
-  /** One word of the node; said again it is the same. What has begun does not end. */
-  take(word: EraWord, name: string, date: string): void {
+  /** Applies a status message. Idempotent; an active era never ends. */
+  take(status: EraWord, name: string, date: string): void {
     if (this.has(name)) return
-    if (word === 'active') {
+    if (status === 'active') {
       this.#dates.delete(name)
       this.#active.push(name)
       for (const fn of this.#listeners.switch) fn(name)
       return
     }
     const isNew = !this.#dates.has(name)
-    if (word === 'off') this.#dates.delete(name)
+    if (status === 'off') this.#dates.delete(name)
     else this.#dates.set(name, date === '' ? null : date)
-    if (isNew && word !== 'off') for (const fn of this.#listeners.announced) fn(name)
+    if (isNew && status !== 'off') for (const fn of this.#listeners.announced) fn(name)
   }
 }
 
 type Listener = (name: string) => void
 
-function isWord(text: string): text is EraWord {
+function isListedStatus(text: string): text is EraWord {
   return text === 'announced' || text === 'dated' || text === 'active'
 }
 
-/** The list of the node, or nothing where nobody supervises this process, or none was written. */
+/** Reads the node's era file; empty if the process is unsupervised or the file is unreadable. */
 export function readEras(env: NodeJS.ProcessEnv): string {
   const path = env['OTA_ERAS'] ?? ''
   if (path === '') return ''

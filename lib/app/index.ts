@@ -1,8 +1,7 @@
 /**
- * What an app of level 1 or 2 imports to speak with the node that runs it: the control stream, the
- * listening sockets it was handed, and a drain that loses no request. It knows the protocol and
- * nothing of the node behind it, imports no other room, and leaves an app that nobody supervises as
- * it is.
+ * The API for level 1 and 2 apps: the control stream, inherited listening sockets and graceful
+ * draining. It depends only on the protocol, imports no other module, and is safe to use in an app
+ * that runs without a node.
  */
 export { drain, track, type DrainOptions } from './drain.ts'
 export type { Era } from './era.ts'

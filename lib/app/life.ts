@@ -1,13 +1,13 @@
-/** Number of the life this process is in charge with, as the node told it last; 0: none yet. */
-let told = 0
+/** The latest incarnation number that the node assigned to this process; 0 before the first. */
+let current = 0
 
-/** Takes the argument of `takeover` or `resume`; numbers only rise. */
+/** Records the argument of `takeover` or `resume`. The number never decreases. */
 export function hearLife(argument: string): void {
-  const life = Number(argument)
-  if (Number.isSafeInteger(life) && life > told) told = life
+  const incarnation = Number(argument)
+  if (Number.isSafeInteger(incarnation) && incarnation > current) current = incarnation
 }
 
-/** The number of this life; every later version has a higher one. */
+/** This process's incarnation number. Every later version has a higher one. */
 export function currentLife(): number {
-  return told
+  return current
 }

@@ -1,9 +1,10 @@
+/** The app's end of the control stream to its node. */
 import { Socket } from 'node:net'
 import { EraBook, readEras, type Era, type EraWord } from './era.ts'
 import { hearLife } from './life.ts'
 import { Parameters, type Params, type ParamsListener, type RestartListener } from './params.ts'
 
-/** Says one line to the node: `send('OTA_STATE', 'primary')`. A line break in it is dropped. */
+/** Sends one line to the node: `send('OTA_STATE', 'primary')`. Line breaks become spaces. */
 export type Send = (key: string, value: string | number) => void
 
 const verbs = [
@@ -22,69 +23,69 @@ const verbs = [
   'restart'
 ] as const
 
-/** Verbs that tell of eras, by the words of the list. */
-const eraWords: ReadonlyMap<string, EraWord> = new Map<string, EraWord>([
+/** The era status that each era command sets. */
+const eraStatuses: ReadonlyMap<string, EraWord> = new Map<string, EraWord>([
   ['era', 'announced'],
   ['era-date', 'dated'],
   ['era-active', 'active'],
   ['era-off', 'off']
 ])
 
-/** What the node asks for. Verbs that a later version adds are passed over. */
+/** A command from the node. Unknown commands are ignored. */
 export type Verb = (typeof verbs)[number]
 
 /**
- * What to do at each verb; those left out are passed over. The argument is the number of a life for
- * `takeover` and `resume`, a name for those of eras (with its date for `era-date`), a file for
- * `params`, names of parts for `restart`, else empty. Without a handler of its own `params` and
- * `restart` are answered by what `on` was given.
+ * Optional handlers by command. The argument is the incarnation number for `takeover` and `resume`,
+ * the era name for era commands (plus the date for `era-date`), a file path for `params`, part
+ * names for `restart`, and otherwise empty. Without a handler, `params` and `restart` go to the
+ * listeners registered with `on`.
  */
 export type Handlers = { readonly [V in Verb]?: (argument: string, send: Send) => unknown }
 
 export interface Ota {
   readonly send: Send
-  /** False: nobody supervises this process; `send` does nothing, and no verb will come. */
+  /** False when running without a node: `send` does nothing and no commands arrive. */
   readonly supervised: boolean
-  /** What has begun in the whole network, and what is to come. */
+  /** The network's active and upcoming eras. */
   readonly era: Era
-  /** The parameters in force, always the newest; empty where the app takes none. */
+  /** The current parameters; empty if the app declares none. */
   readonly params: Params
-  /** Hears new parameters, and refuses them by a throw. */
+  /** Listens for new parameters. Throw to reject them. */
   on(event: 'params', listener: ParamsListener): void
-  /** Is asked to start a part anew. */
+  /** Listens for requests to restart a part of the app. */
   on(event: 'restart', listener: RestartListener): void
 }
 
 /**
- * Opens the control stream (`OTA_FD`) and calls a handler for each verb. It keeps no process alive;
- * when the node goes, the app goes on. Without a node this is an app like any other.
+ * Opens the control stream (`OTA_FD`) and dispatches its commands. The stream does not keep the
+ * process alive, and the app keeps running if the node exits or was never present.
  */
 export function ota(on: Handlers, env: NodeJS.ProcessEnv = process.env): Ota {
   const fd = Number(env['OTA_FD'] ?? 0)
   const parameters = new Parameters(env['OTA_PARAMS_FILE'] ?? null)
   const list = readEras(env)
   if (!Number.isInteger(fd) || fd < 3) {
-    return known(parameters, new EraBook(list, nobody), { send: nobody, supervised: false })
+    return createHandle(parameters, new EraBook(list, noop), { send: noop, supervised: false })
   }
   const stream = new Socket({ fd })
   const send: Send = (key, value) => {
     if (stream.writable) stream.write(`${key}=${String(value).replaceAll(/[\r\n]/g, ' ')}\n`)
   }
   const era = new EraBook(list, (counter, value) => send('OTA_COUNTER', `${counter}:${value}`))
-  let rest = ''
+  let partialLine = ''
   // An error means that the node is gone: keep serving.
   stream.setEncoding('utf8').on('error', () => undefined)
   stream.on('data', (text: string) => {
-    const lines = (rest + text).split('\n')
-    rest = lines.pop() ?? ''
+    const lines = (partialLine + text).split('\n')
+    partialLine = lines.pop() ?? ''
     for (const line of lines) {
-      const [, word, argument = ''] = /^OTA=([a-z-]+)(?::(.*))?$/s.exec(line) ?? []
-      const verb = verbs.find((one) => one === word)
+      const [, command, argument = ''] = /^OTA=([a-z-]+)(?::(.*))?$/s.exec(line) ?? []
+      const verb = verbs.find((candidate) => candidate === command)
       if (verb === undefined) continue
       if (verb === 'takeover' || verb === 'resume') hearLife(argument)
-      const told = eraWords.get(verb)
+      const eraStatus = eraStatuses.get(verb)
       const [name = '', date = ''] = argument.split(' ')
-      if (told !== undefined) era.take(told, name, date)
+      if (eraStatus !== undefined) era.take(eraStatus, name, date)
       const handler = on[verb]
       if (handler !== undefined) handler(argument, send)
       else if (verb === 'params') {
@@ -96,15 +97,14 @@ export function ota(on: Handlers, env: NodeJS.ProcessEnv = process.env): Ota {
     }
   })
   stream.unref()
-  return known(parameters, era, { send, supervised: true })
+  return createHandle(parameters, era, { send, supervised: true })
 }
 
-/** There is no node to hear it. */
-function nobody(): void {
-  // an app that nobody supervises is one like any other
+function noop(): void {
+  // An unsupervised app has no node to send to.
 }
 
-function known(
+function createHandle(
   parameters: Parameters,
   era: Era,
   { send, supervised }: Pick<Ota, 'send' | 'supervised'>
@@ -124,13 +124,13 @@ function known(
 }
 
 /**
- * Gives signs of life as often as the node asks for (`WATCHDOG_USEC`): they say that this process
- * still turns its loop. Returns how to stop; does nothing where none are asked for.
+ * Sends heartbeats as requested by `WATCHDOG_USEC`, showing that the event loop is responsive. Does
+ * nothing if it is unset. Returns a function that stops them.
  */
 export function watchdog(send: Send, env: NodeJS.ProcessEnv = process.env): () => void {
-  const everyMs = Number(env['WATCHDOG_USEC'] ?? 0) / 2_000
-  if (!(everyMs > 0)) return () => undefined
+  const intervalMs = Number(env['WATCHDOG_USEC'] ?? 0) / 2_000
+  if (!(intervalMs > 0)) return () => undefined
   send('WATCHDOG', 1)
-  const timer = setInterval(() => send('WATCHDOG', 1), everyMs).unref()
+  const timer = setInterval(() => send('WATCHDOG', 1), intervalMs).unref()
   return () => clearInterval(timer)
 }

@@ -5,29 +5,29 @@ export type ParamValue = boolean | number | string | readonly ParamValue[]
 export type Params = Readonly<Record<string, ParamValue>>
 
 /**
- * Takes new parameters into use, given those before. What it throws, or rejects with, refuses them:
- * the old ones stay, and the node takes the release back.
+ * Applies new parameters. If it throws or rejects, the old values stay in effect and the node rolls
+ * the release back.
  */
 export type ParamsListener = (params: Params, before: Params) => unknown
 
-/** Starts a part of the app anew, by its name in `parts` of `ota.json`. A throw is a failure. */
+/** Restarts a part of the app named in `parts` of `ota.json`. Throw to report failure. */
 export type RestartListener = (part: string) => unknown
 
-/** What an app knows of its parameters. They change as one, or not at all. */
+/** Holds the app's parameters and updates them atomically. */
 export class Parameters {
   readonly #listeners: ParamsListener[] = []
-  readonly #starters: RestartListener[] = []
-  #now: Params
-  /** One change after the other, however they come in. */
-  #turn: Promise<unknown> = Promise.resolve()
+  readonly #restartListeners: RestartListener[] = []
+  #current: Params
+  /** Serializes updates. */
+  #queue: Promise<unknown> = Promise.resolve()
 
-  /** `file`: where the node laid them; null: nobody did. */
+  /** `file` is the parameter file written by the node, if any. */
   constructor(file: string | null) {
-    this.#now = file === null ? {} : read(file)
+    this.#current = file === null ? {} : read(file)
   }
 
   get now(): Params {
-    return this.#now
+    return this.#current
   }
 
   onChange(listener: ParamsListener): void {
@@ -35,40 +35,40 @@ export class Parameters {
   }
 
   onRestart(listener: RestartListener): void {
-    this.#starters.push(listener)
+    this.#restartListeners.push(listener)
   }
 
-  /** The answer to new parameters in `file`: `ok`, or `bad:` and why. */
+  /** Applies the parameters in `file`. Returns the reply: `ok` or `bad:REASON`. */
   async take(file: string): Promise<string> {
-    return await this.#inTurn(async () => {
-      const [before, next] = [this.#now, read(file)]
-      const took: ParamsListener[] = []
+    return await this.#enqueue(async () => {
+      const [before, next] = [this.#current, read(file)]
+      const notified: ParamsListener[] = []
       try {
         for (const listener of this.#listeners) {
-          took.unshift(listener)
+          notified.unshift(listener)
           await listener(next, before)
         }
-        this.#now = next
+        this.#current = next
       } catch (error) {
-        // Who took them already is given the old ones back.
-        for (const listener of took.slice(1)) await listener(before, next)
+        // Revert the listeners that already accepted the new values.
+        for (const listener of notified.slice(1)) await listener(before, next)
         throw error
       }
     })
   }
 
-  /** The answer to an order to start these parts anew. */
+  /** Restarts the given parts. Returns the reply: `ok` or `bad:REASON`. */
   async restart(parts: readonly string[]): Promise<string> {
-    return await this.#inTurn(async () => {
-      if (this.#starters.length === 0) throw new Error('no part can be started anew')
-      for (const part of parts) for (const listener of this.#starters) await listener(part)
+    return await this.#enqueue(async () => {
+      if (this.#restartListeners.length === 0) throw new Error('no restart listener is registered')
+      for (const part of parts) for (const listener of this.#restartListeners) await listener(part)
     })
   }
 
-  async #inTurn(work: () => Promise<void>): Promise<string> {
-    const mine = this.#turn.then(work)
-    this.#turn = mine.catch(() => undefined)
-    return await mine.then(
+  async #enqueue(task: () => Promise<void>): Promise<string> {
+    const result = this.#queue.then(task)
+    this.#queue = result.catch(() => undefined)
+    return await result.then(
       () => 'ok',
       (error: unknown) => `bad:${error instanceof Error ? error.message : String(error)}`
     )
@@ -76,6 +76,6 @@ export class Parameters {
 }
 
 function read(file: string): Params {
-  // Written by the node, after it judged every value.
+  // The node validated every value before writing the file.
   return JSON.parse(readFileSync(file, 'utf8')) as Params
 }

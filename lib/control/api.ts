@@ -1,18 +1,18 @@
 import type { Facts } from '../base/errors.ts'
 
-/** What the control socket answers from: the node, seen from a person's side. */
+/** The node operations exposed on the control socket. */
 export interface Controlled {
-  /** A plain JSON value: what runs, what comes next, peers, freshness. */
+  /** The node's status as JSON: running and next release, peers, freshness. */
   status(): Promise<object>
-  /** Why the release of this id (z32 prefix of 6 or more), or the newest one, is not installed. */
+  /** Explains why a release (id prefix of 6 or more characters; null: newest) is not installed. */
   why(release: string | null): Promise<object>
-  /** Everything this node believes: the dump of `ota-node trust`, as a plain JSON value. */
+  /** The trust state as JSON, for `ota-node trust`. */
   trust(): Promise<object>
   /**
-   * Carries out one operator's word, as `hold` or `apply`. Rejects with `OtaError`: `USAGE` for an
-   * unknown word, `NOTHING_TO_DO`, `ROLLBACK_REFUSED`.
+   * Runs an operator command such as `hold` or `apply`. Rejects with `OtaError`: `USAGE` for an
+   * unknown command, `NOTHING_TO_DO`, `ROLLBACK_REFUSED`.
    */
-  command(word: string, args: Readonly<Record<string, string>>): Promise<object>
-  /** Calls `fn` for every event from now on; the returned function ends it. */
-  onEvent(fn: (event: string, facts: Facts) => void): () => void
+  command(name: string, args: Readonly<Record<string, string>>): Promise<object>
+  /** Subscribes to events. Returns a function that unsubscribes. */
+  onEvent(listener: (event: string, facts: Facts) => void): () => void
 }

@@ -1,24 +1,20 @@
+/** HTTP client for the daemon's control socket. */
 import { request, type IncomingMessage } from 'node:http'
 import { EXIT, type Code } from '../base/codes.ts'
 import { OtaError } from '../base/errors.ts'
 
-/** A daemon that does not answer in this time is as good as none. */
-const answerWithinMs = 10_000
+const defaultTimeoutMs = 10_000
 
-/** One call to the daemon of a home. */
 export interface Call {
   readonly method: 'GET' | 'POST'
-  /** As `/status`, `/why/gdear5yo`, `/command/hold`. */
+  /** For example `/status`, `/why/gdear5yo` or `/command/hold`. */
   readonly path: string
   readonly args?: Readonly<Record<string, string>>
-  /** How long an answer may take; ten seconds unless told. */
+  /** Timeout. Default: ten seconds. */
   readonly withinMs?: number
 }
 
-/**
- * Asks the daemon behind `socket`. Rejects with the daemon's own coded error, or with `NO_PEERS`
- * and a hint when no daemon is there.
- */
+/** Sends a request. Rejects with the daemon's error, or `NO_PEERS` if it is unreachable. */
 export function callDaemon(socket: string, call: Call): Promise<object> {
   return new Promise((resolve, reject) => {
     const message = request(
@@ -30,7 +26,7 @@ export function callDaemon(socket: string, call: Call): Promise<object> {
         }, reject)
       }
     )
-    message.setTimeout(call.withinMs ?? answerWithinMs, () =>
+    message.setTimeout(call.withinMs ?? defaultTimeoutMs, () =>
       message.destroy(new Error('no answer'))
     )
     message.on('error', (cause) => {
@@ -45,55 +41,52 @@ export function callDaemon(socket: string, call: Call): Promise<object> {
   })
 }
 
-/** Who hears a daemon: `onOpen` once it listens, then every event with its facts. */
+/** `onOpen` is called once the stream is connected, then `onEvent` for each event. */
 export interface Hearer {
   onOpen(): void
   onEvent(event: string, facts: object): void
 }
 
-/**
- * Hears the events of the daemon behind `socket`; settles when it leaves or `signal` fires, which
- * `callDaemon` tells apart.
- */
-export function hearDaemon(socket: string, hearer: Hearer, signal: AbortSignal): Promise<void> {
+/** Streams the daemon's events. Resolves when the connection ends or `signal` aborts. */
+export function hearDaemon(socket: string, listener: Hearer, signal: AbortSignal): Promise<void> {
   return new Promise((resolve) => {
     const message = request({ socketPath: socket, path: '/events', signal }, (response) => {
       response.setEncoding('utf8')
       let rest = ''
-      response.on('data', (part: string) => {
-        const blocks = (rest + part).split('\n\n')
+      response.on('data', (chunk: string) => {
+        const blocks = (rest + chunk).split('\n\n')
         rest = blocks.pop() ?? ''
-        for (const block of blocks) hearBlock(block, hearer)
+        for (const block of blocks) dispatchBlock(block, listener)
       })
-      // Both ends of a stream that was cut; what follows from it is the same.
+      // A broken stream is treated like a closed one.
       response.on('error', () => resolve()).on('close', () => resolve())
-      hearer.onOpen()
+      listener.onOpen()
     })
     message.on('error', () => resolve())
     message.end()
   })
 }
 
-function hearBlock(block: string, hearer: Hearer): void {
+function dispatchBlock(block: string, listener: Hearer): void {
   const [, event = '', data = ''] = /^event: (.*)\ndata: (.*)$/.exec(block) ?? []
   const facts: unknown = data === '' ? null : JSON.parse(data)
-  if (typeof facts === 'object' && facts !== null) hearer.onEvent(event, facts)
+  if (typeof facts === 'object' && facts !== null) listener.onEvent(event, facts)
 }
 
 async function readJson(response: IncomingMessage): Promise<object> {
   response.setEncoding('utf8')
   let text = ''
-  for await (const part of response) text += String(part)
+  for await (const chunk of response) text += String(chunk)
   const value: unknown = JSON.parse(text)
   if (typeof value !== 'object' || value === null) {
-    throw new OtaError('INTERNAL', 'the daemon answered something that is no object')
+    throw new OtaError('INTERNAL', 'the daemon response is not a JSON object')
   }
   return value
 }
 
 function toError(value: object): OtaError {
   const { code, message, hint } = value as Record<string, unknown>
-  const known = typeof code === 'string' && Object.hasOwn(EXIT, code) ? (code as Code) : 'INTERNAL'
-  const text = typeof message === 'string' ? message : 'the daemon refused without a reason'
-  return new OtaError(known, text, typeof hint === 'string' ? { hint } : {})
+  const errorCode = typeof code === 'string' && Object.hasOwn(EXIT, code) ? (code as Code) : 'INTERNAL'
+  const text = typeof message === 'string' ? message : 'the daemon returned an error without a message'
+  return new OtaError(errorCode, text, typeof hint === 'string' ? { hint } : {})
 }

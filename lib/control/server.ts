@@ -8,8 +8,8 @@ import { Life } from '../base/life.ts'
 import type { Controlled } from './api.ts'
 
 /**
- * HTTP over the unix socket of one home. The folder is 0700 and the socket 0600, so whoever can
- * open it is the operator; there is no network listener.
+ * Serves the control API over HTTP on a home's Unix socket. File permissions (folder 0700, socket
+ * 0600) are the only authentication; there is no network listener.
  */
 export class ControlServer extends Life {
   readonly #node: Controlled
@@ -23,41 +23,41 @@ export class ControlServer extends Life {
 
   protected async start(): Promise<void> {
     const server = createServer((request, response) => {
-      this.#answer(request, response).catch((error: unknown) => sendError(response, error))
+      this.#handle(request, response).catch((error: unknown) => sendError(response, error))
     })
-    // A daemon that was killed leaves its socket behind; the lock of the home is ours by now.
+    // Remove a stale socket. This is safe because we hold the home's lock.
     await rm(this.#path, { force: true })
     await listen(server, this.#path)
     this.own({ close: () => closeServer(server) })
   }
 
-  async #answer(request: IncomingMessage, response: ServerResponse): Promise<void> {
+  async #handle(request: IncomingMessage, response: ServerResponse): Promise<void> {
     const url = new URL(request.url ?? '/', 'http://control')
-    const [, room = '', name = ''] = url.pathname.split('/')
-    if (request.method === 'GET' && room === 'status') {
+    const [, route = '', name = ''] = url.pathname.split('/')
+    if (request.method === 'GET' && route === 'status') {
       return send(response, await this.#node.status())
     }
-    if (request.method === 'GET' && room === 'why') {
-      return send(response, await this.#node.why(name === '' ? null : decoded(name)))
+    if (request.method === 'GET' && route === 'why') {
+      return send(response, await this.#node.why(name === '' ? null : decodeSegment(name)))
     }
-    if (request.method === 'GET' && room === 'trust') {
+    if (request.method === 'GET' && route === 'trust') {
       return send(response, await this.#node.trust())
     }
-    if (request.method === 'GET' && room === 'events') return this.#stream(response)
-    if (request.method === 'POST' && room === 'command') {
-      return send(response, await this.#node.command(decoded(name), await readArgs(request)))
+    if (request.method === 'GET' && route === 'events') return this.#stream(response)
+    if (request.method === 'POST' && route === 'command') {
+      return send(response, await this.#node.command(decodeSegment(name), await readArgs(request)))
     }
-    throw new OtaError('USAGE', `the daemon knows no "${request.method} ${url.pathname}"`)
+    throw new OtaError('USAGE', `unknown daemon route "${request.method} ${url.pathname}"`)
   }
 
-  /** Server-sent events until the reader leaves. */
+  /** Sends server-sent events until the client disconnects. */
   #stream(response: ServerResponse): void {
     response.writeHead(200, { 'content-type': 'text/event-stream' })
     response.flushHeaders()
-    const end = this.#node.onEvent((event, facts) => {
+    const unsubscribe = this.#node.onEvent((event, facts) => {
       response.write(`event: ${event}\ndata: ${JSON.stringify(facts)}\n\n`)
     })
-    response.on('close', end)
+    response.on('close', unsubscribe)
   }
 }
 
@@ -69,21 +69,21 @@ async function readArgs(request: IncomingMessage): Promise<Readonly<Record<strin
   return args
 }
 
-function decoded(name: string): string {
+function decodeSegment(name: string): string {
   try {
     return decodeURIComponent(name)
   } catch (cause) {
-    throw new OtaError('USAGE', `"${name}" names no release`, { cause })
+    throw new OtaError('USAGE', `invalid URL encoding in "${name}"`, { cause })
   }
 }
 
 async function readBody(request: IncomingMessage): Promise<string> {
   request.setEncoding('utf8')
   let text = ''
-  for await (const part of request) {
-    text += String(part)
+  for await (const chunk of request) {
+    text += String(chunk)
     if (fromText(text).byteLength > socketLineBytesMax) {
-      throw new OtaError('OVER_LIMIT', `a command has at most ${socketLineBytesMax} bytes`)
+      throw new OtaError('OVER_LIMIT', `command exceeds the limit of ${socketLineBytesMax} bytes`)
     }
   }
   return text
@@ -93,7 +93,7 @@ function parseArgs(text: string): unknown {
   try {
     return text === '' ? {} : JSON.parse(text)
   } catch (cause) {
-    throw new OtaError('USAGE', 'the words of a command are no JSON', { cause })
+    throw new OtaError('USAGE', 'command arguments are not valid JSON', { cause })
   }
 }
 
@@ -104,25 +104,25 @@ function send(response: ServerResponse, value: object): void {
 
 function sendError(response: ServerResponse, error: unknown): void {
   const coded = isOtaError(error)
-  const code = coded ? error.code : isGoing(error) ? 'NO_PEERS' : 'INTERNAL'
+  const code = coded ? error.code : isLauncherLost(error) ? 'NO_PEERS' : 'INTERNAL'
   response.writeHead(coded ? 409 : 500, { 'content-type': 'application/json' })
-  const message = error instanceof Error ? error.message : 'unknown fault'
+  const message = error instanceof Error ? error.message : 'unknown error'
   const hint = coded ? error.hint : null
   response.end(`${JSON.stringify({ code, exit: EXIT[code], message, hint })}\n`)
 }
 
-/** The launcher is gone from this daemon, which ends now; another may be starting. */
-function isGoing(error: unknown): boolean {
+/** The daemon lost its launcher connection and is exiting; a replacement may be starting. */
+function isLauncherLost(error: unknown): boolean {
   return error instanceof Error && 'errno' in error && error.errno === 'EPIPE'
 }
 
 function listen(server: Server, path: string): Promise<void> {
   return new Promise((resolve, reject) => {
     server.once('error', reject)
-    // Bound within this call: the socket is never open to others, not even for a moment.
-    const before = process.umask(0o177)
+    // `listen` binds synchronously, so the socket is never accessible to other users.
+    const previousUmask = process.umask(0o177)
     server.listen(path, () => resolve())
-    process.umask(before)
+    process.umask(previousUmask)
   })
 }
 

@@ -4,26 +4,26 @@ import type { Reason } from './reasons.ts'
 import type { Insistence, SlotName, Verdicts } from './state.ts'
 
 /**
- * What the shell has to do. All of them are idempotent: a crash repeats them. Which event answers
- * which command stands with each.
+ * Side effects requested by the cutover state machine. All are idempotent, because recovery repeats
+ * them. The events that answer a command follow the arrow.
  */
 export type Command =
-  /** Room for the artifact? → `preflighted`, `failed` */
+  /** Check disk space for the artifact → `preflighted`, `failed` */
   | { readonly tag: 'preflight'; readonly op: number; readonly release: ReleaseName }
-  /** All bytes into `tmp/<op>` → `fetched`, `no-source`, `failed` */
+  /** Download into `tmp/<op>` → `fetched`, `no-source`, `failed` */
   | { readonly tag: 'fetch'; readonly op: number; readonly release: ReleaseName }
-  /** Every hash and the tree digest, from disk → `verified`, `hash-differs`, `failed` */
+  /** Check file hashes and the tree digest on disk → `verified`, `hash-differs`, `failed` */
   | { readonly tag: 'verify'; readonly op: number; readonly release: ReleaseName }
-  /** `tmp/<op>` becomes `versions/<release>` → `placed`, `failed` */
+  /** Move `tmp/<op>` to `versions/<release>` → `placed`, `failed` */
   | { readonly tag: 'place'; readonly op: number; readonly release: ReleaseName }
-  /** Judge `ota.json`, write the run spec, queue seeding → `prepared`, `failed` */
+  /** Validate `ota.json`, write the run spec, queue seeding → `prepared`, `failed` */
   | {
       readonly tag: 'prepare'
       readonly op: number
       readonly release: ReleaseName
       readonly from: Pair | null
     }
-  /** A copy of the state in use, if one is needed → `snapped`, `unavailable`, `failed` */
+  /** Copy the live state if needed → `snapped`, `unavailable`, `failed` */
   | {
       readonly tag: 'snapshot'
       readonly op: number
@@ -37,7 +37,7 @@ export type Command =
       readonly release: ReleaseName
       readonly from: Pair | null
     }
-  /** Run it in a jail on the copy → `shadow-ready`, then `shadowed`; `failed` */
+  /** Run the release in a sandbox on the copy → `shadow-ready`, then `shadowed`; `failed` */
   | {
       readonly tag: 'shadow'
       readonly op: number
@@ -46,16 +46,16 @@ export type Command =
       readonly shadow: Insistence
       readonly phoneHome: Insistence
     }
-  /** End the shadow, drop the copies. No answer, and none of what it ended. */
+  /** Stop the shadow and delete the copies. Neither this nor the stopped work replies. */
   | { readonly tag: 'end-shadow'; readonly op: number }
-  /** The state that counts, while nobody writes it → `sealed`, `failed` */
+  /** Migrate the live state while it has no writer → `sealed`, `failed` */
   | {
       readonly tag: 'migrate'
       readonly op: number
       readonly release: ReleaseName
       readonly from: Pair
     }
-  /** What `from` has written, for the version of `to` → `sealed`, `failed` */
+  /** Migrate the state of `from` down for `to` → `sealed`, `failed` */
   | {
       readonly tag: 'down'
       readonly op: number
@@ -63,23 +63,23 @@ export type Command =
       readonly from: Pair
       readonly to: Pair
     }
-  /** Judge the guards again, now → `confirmed`, `withhold`, `halted` */
+  /** Re-evaluate the guards → `confirmed`, `withhold`, `halted` */
   | { readonly tag: 'confirm'; readonly op: number; readonly release: ReleaseName }
-  /** Start beside whatever runs → `healthy`, `start-timeout`, `start-failed`, `exited` */
+  /** Start a process in a free slot → `healthy`, `start-timeout`, `start-failed`, `exited` */
   | {
       readonly tag: 'start'
       readonly slot: SlotName
       readonly release: ReleaseName
       readonly gen: string
       readonly restart: boolean
-      /** `wait`: ready to serve, but nobody yet, and without the lock, until `takeover`. */
+      /** `wait`: load, but do not serve or take the lock until `takeover`. */
       readonly mode: 'live' | 'wait'
     }
-  /** Accept no more, give up the lock, stay → `released`, `release-timeout` */
+  /** Stop accepting and release the lock, but keep running → `released`, `release-timeout` */
   | { readonly tag: 'release'; readonly slot: SlotName }
-  /** Be the one in charge → `primary`, `takeover-timeout` */
+  /** Become the active process → `primary`, `takeover-timeout` */
   | { readonly tag: 'takeover'; readonly slot: SlotName }
-  /** Be the one in charge again → `primary`, `takeover-timeout` */
+  /** Become the active process again → `primary`, `takeover-timeout` */
   | { readonly tag: 'resume'; readonly slot: SlotName }
   /** Take the parameters of `release` in place of those of `before` → `primary`, `refused` */
   | {
@@ -89,24 +89,24 @@ export type Command =
       readonly gen: string
       readonly before: ReleaseName
     }
-  /** Whether the launcher itself starts it again after an exit. No answer. */
+  /** Set whether the launcher restarts the process after an exit. No reply. */
   | { readonly tag: 'keep'; readonly slot: SlotName; readonly restart: boolean }
-  /** New connections go there; null: they wait. No answer. */
+  /** Route new connections to the slot; null queues them. No reply. */
   | { readonly tag: 'route'; readonly slot: SlotName | null }
-  /** Take-back by the launcher itself at the exit of `on`. No answer. */
+  /** Make the launcher fail over to `to` if `on` exits. No reply. */
   | { readonly tag: 'arm'; readonly on: SlotName; readonly to: SlotName }
   | { readonly tag: 'disarm' }
-  /** Let it finish (`drain`), then end it → `ended` */
+  /** Stop the process, optionally draining it first → `ended` */
   | { readonly tag: 'end'; readonly slot: SlotName; readonly drain: boolean }
   /** Replace `current` → `flipped`, `flip-failed` */
   | { readonly tag: 'flip'; readonly pointer: Pointer }
-  /** The op, or its part in a shadow, came to its end. For evidence and people. No answer. */
+  /** Report the result of an op or shadow run, for evidence and operators. No reply. */
   | Report
-  /** Remove all versions but these; also copies and cores. No answer. */
+  /** Remove all other versions, with their state copies and cores. No reply. */
   | { readonly tag: 'gc'; readonly keep: readonly ReleaseName[] }
-  /** Remove `tmp/<op>`. No answer. */
+  /** Remove `tmp/<op>`. No reply. */
   | { readonly tag: 'discard'; readonly op: number }
-  /** A thing an operator must know. No answer. */
+  /** Alert the operator. No reply. */
   | {
       readonly tag: 'alarm'
       readonly what: 'stuck' | 'kept' | 'blocked'
@@ -117,12 +117,12 @@ export interface Report {
   readonly tag: 'report'
   readonly op: number
   readonly release: ReleaseName
-  /** `failed` with why `own` is a failed outcome; every other end is no vote. */
+  /** Only `failed` with `why: 'own'` counts against the release. */
   readonly result: 'committed' | 'failed' | 'undone' | 'dropped' | 'shadowed' | 'blocked'
   readonly why: QuarantineWhy | null
   readonly reason: Reason | null
-  /** What the rehearsal found; null: there was none. */
+  /** Rehearsal results; null if there was no rehearsal. */
   readonly verdicts: Verdicts | null
-  /** What ran was started anew: nothing of this is about a release that came. */
+  /** Set if the op was a control restart rather than an upgrade. */
   readonly again?: true
 }

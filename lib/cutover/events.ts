@@ -2,7 +2,7 @@ import type { ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 import type { HandoverPlan, SlotName, Verdict } from './state.ts'
 
-/** Events that concern an op carry its number; one that comes late is ignored. */
+/** Inputs of the cutover state machine. An event with an outdated op number is ignored. */
 export type Event =
   | { readonly tag: 'want'; readonly release: ReleaseName; readonly kind: string }
   | { readonly tag: 'preflighted'; readonly op: number }
@@ -14,36 +14,36 @@ export type Event =
   | { readonly tag: 'prepared'; readonly op: number; readonly plan: HandoverPlan }
   | { readonly tag: 'failed'; readonly op: number; readonly reason: Reason }
   | { readonly tag: 'go'; readonly release: ReleaseName }
-  /** What runs is to be started anew, as a control of a rollout that asks for it. */
+  /** Restart the running release as a rollout control. */
   | { readonly tag: 'restart' }
-  /** Its turn to try the release in a shadow only. */
+  /** Run the release in a shadow without installing it. */
   | { readonly tag: 'shadow'; readonly release: ReleaseName }
   | { readonly tag: 'snapped'; readonly op: number }
-  /** `pauseMs`: how long it took to make the state that nobody may write meanwhile. */
+  /** `pauseMs`: duration of the migration, during which the app could not write. */
   | { readonly tag: 'rehearsed'; readonly op: number; readonly pauseMs?: number }
-  /** A hook asks for another try later. */
+  /** A hook asked to be retried. */
   | { readonly tag: 'retry-later'; readonly op: number }
   | {
       readonly tag: 'unavailable'
       readonly op: number
       readonly what: 'snapshot' | 'rehearse'
     }
-  /** It can serve in its shadow; from now on it is measured. */
+  /** The shadow is ready and measurement begins. */
   | { readonly tag: 'shadow-ready'; readonly op: number }
   | {
       readonly tag: 'shadowed'
       readonly op: number
       readonly shadow: Exclude<Verdict, 'fail'>
       readonly phoneHome: Exclude<Verdict, 'fail'>
-      /** From its start until it was well; absent: nobody knows. */
+      /** Time from start to healthy, if known. */
       readonly readyMs?: number
     }
-  /** A generation is whole and durable, and nothing names it yet. */
+  /** A generation is complete on disk; no pointer references it yet. */
   | { readonly tag: 'sealed'; readonly op: number; readonly gen: string }
   | {
       readonly tag: 'confirmed'
       readonly op: number
-      /** Nobody minds now if nobody is served for longer than the release says. */
+      /** Downtime may exceed the release's limit. */
       readonly mayPause?: boolean
       /** There is no memory for two versions at once. */
       readonly alone?: boolean
@@ -55,19 +55,19 @@ export type Event =
   | { readonly tag: 'start-failed'; readonly slot: SlotName; readonly reason: Reason }
   | { readonly tag: 'exited'; readonly slot: SlotName; readonly restarting: boolean }
   | { readonly tag: 'ended'; readonly slot: SlotName }
-  /** It missed its sign of life twice. */
+  /** The process missed two watchdog heartbeats. */
   | { readonly tag: 'watchdog'; readonly slot: SlotName }
-  /** It ended, or is ended, for want of memory that its own limit refuses; `exited` follows. */
+  /** The process exceeded its own memory limit; `exited` follows. */
   | { readonly tag: 'over-limit'; readonly slot: SlotName }
-  /** The system ended it because the whole machine lacked memory; `exited` follows. */
+  /** The process was killed because the host ran out of memory; `exited` follows. */
   | { readonly tag: 'starved'; readonly slot: SlotName }
-  /** It waits for its turn and lacks nothing but the lock. */
+  /** The process has loaded and is waiting for the lock. */
   | { readonly tag: 'loaded'; readonly slot: SlotName }
   | { readonly tag: 'released'; readonly slot: SlotName }
   | { readonly tag: 'release-timeout'; readonly slot: SlotName }
   | { readonly tag: 'primary'; readonly slot: SlotName }
   | { readonly tag: 'takeover-timeout'; readonly slot: SlotName }
-  /** It does not take what it was told, or did not say so in time; it goes on with the old. */
+  /** The process rejected new parameters or timed out, and keeps the old ones. */
   | { readonly tag: 'refused'; readonly slot: SlotName }
   | { readonly tag: 'flipped'; readonly seq: number }
   | { readonly tag: 'flip-failed'; readonly seq: number; readonly reason: Reason }
@@ -88,27 +88,24 @@ export type Event =
       readonly barred: readonly ReleaseName[]
       readonly dead?: readonly ReleaseName[]
     }
-  /** Releases that an era in force forbids to run: the app stops, and starts with another one. */
+  /** Releases that an active era forbids. The app stops until another release is installed. */
   | { readonly tag: 'park'; readonly releases: readonly ReleaseName[] }
-  /** `acceptLoss`: what was written since the hand-over may stay behind. */
+  /** `acceptLoss`: data written since the handover may be left behind. */
   | { readonly tag: 'rollback'; readonly acceptLoss?: boolean }
   | { readonly tag: 'keep' }
-  /** The version before may go at once: no way leads back then. */
+  /** Remove the previous version now, making rollback impossible. */
   | { readonly tag: 'forget' }
   | { readonly tag: 'clear'; readonly release: ReleaseName }
-  /** An operator's yes also ends what this machine was to blame for. */
+  /** Operator approval, which also lifts a `host` quarantine. */
   | { readonly tag: 'apply'; readonly release: ReleaseName }
-  /**
-   * The plan of the release gives its first failure here one more try; `room`: the disk that was
-   * too full for it has room again.
-   */
+  /** The plan allows one retry of a first failure, or (`room`) disk space has been freed. */
   | { readonly tag: 'retry'; readonly release: ReleaseName; readonly room?: boolean }
   | { readonly tag: 'tick' }
 
-/** What a process did. */
+/** Events from an app process. */
 export type SlotEvent = Extract<Event, { slot: SlotName }>
 
-/** What the fleet or an operator said. */
+/** Events from the fleet or the operator. */
 export type FromOutside = Extract<
   Event,
   {
@@ -128,7 +125,7 @@ export type FromOutside = Extract<
   }
 >
 
-/** What a rehearsal tells, the turns that begin with one, and the guards before it. */
+/** Events that start or advance a rehearsal. */
 export type Rehearsed = Extract<
   Event,
   {

@@ -1,3 +1,4 @@
+/** Converts between the cutover state and journal lines. */
 import { unreachable } from '../base/assert.ts'
 import type { EdgeLine, JournalDraft } from '../records/journal-line.ts'
 import { isAgain } from './edges/op.ts'
@@ -5,9 +6,9 @@ import { applyQuarantine } from './quarantine.ts'
 import { isReason, type Reason } from './reasons.ts'
 import type { Op, State, Undo } from './state.ts'
 
-const takenBackEdge = 33
+const rolledBackEdge = 33
 
-/** A node that never ran anything. */
+/** The state of a new node. */
 export const emptyState: State = {
   pointer: null,
   op: null,
@@ -34,19 +35,19 @@ export const emptyState: State = {
 }
 
 /**
- * The state after a journal line. `step` makes its own changes by writing lines and applying them
- * here, so that a replay of the journal cannot end elsewhere.
+ * Applies a journal line. `step` makes its persistent changes through this function too, so a
+ * replay always reaches the same state.
  */
 export function applyLine(state: State, line: JournalDraft): State {
   switch (line.tag) {
     case 'edge': {
       const lastOp = Math.max(state.lastOp, line.op)
-      const undo = undoOf(line)
-      const after = { ...state, op: opOf(line), lastOp, undo }
+      const undo = readUndo(line)
+      const after = { ...state, op: readOp(line), lastOp, undo }
       const { level, fromLevel, from, release } = line
-      // What gave way to itself has before it what it had.
+      // A control restart leaves the recorded levels unchanged.
       if (release !== null && isAgain({ release, from })) return after
-      if (line.edge === takenBackEdge) {
+      if (line.edge === rolledBackEdge) {
         return { ...after, level: fromLevel, prevLevel: 0, restarts: true }
       }
       if (line.state !== 'trial') return after
@@ -55,12 +56,12 @@ export function applyLine(state: State, line: JournalDraft): State {
     }
     case 'exec': {
       const { op } = state
-      const mine = op !== null && op.op === line.op
-      return mine ? { ...state, op: { ...op, boots: line.boots } } : state
+      const isCurrent = op !== null && op.op === line.op
+      return isCurrent ? { ...state, op: { ...op, boots: line.boots } } : state
     }
     case 'quarantine':
     case 'unquarantine': {
-      const code = line.tag === 'quarantine' ? reasonOf(line.code, line.why) : 'operator'
+      const code = line.tag === 'quarantine' ? readReason(line.code, line.why) : 'operator'
       return { ...state, quarantine: applyQuarantine(state.quarantine, line, code) }
     }
     case 'completed': {
@@ -83,7 +84,7 @@ export function applyLine(state: State, line: JournalDraft): State {
   }
 }
 
-/** The line of edge `edge` after which `state` holds. `ended` is the op that this edge ended. */
+/** The journal line for an edge that results in `state`. `ended` is the op it ended, if any. */
 export function edgeLine(state: State, edge: number, ended: Op | null = null): EdgeLine {
   const op = state.op ?? ended
   const { undo } = state
@@ -134,32 +135,32 @@ export function compactLines(state: State): readonly JournalDraft[] {
     ...rest,
     next: nextMs
   }))
-  const kept = { lastOp, pointer, lastGood, gcAt, held, handover, level, prevLevel, restarts }
-  const base: JournalDraft = { tag: 'base', ...kept }
+  const persistent = { lastOp, pointer, lastGood, gcAt, held, handover, level, prevLevel, restarts }
+  const base: JournalDraft = { tag: 'base', ...persistent }
   return [base, ...quarantine, edgeLine(state, 0)]
 }
 
-function opOf(line: EdgeLine): Op | null {
+function readOp(line: EdgeLine): Op | null {
   const { op, state, release, from, gen, handover, warmMs, observeMs, level, fromLevel } = line
   const { split, back, transition, shadow, phoneHome, verdicts, loss, warm, turn } = line
   const { boots, rehearsals, tries, deadline, next, restarts, maxPauseMs, pauseMs } = line
   if (state === 'idle' || release === null) return null
-  const looks = { shadow, phoneHome }
-  const how = { handover, level, split, back, transition, restarts }
-  const plan = { ...how, warmMs, observeMs, maxPauseMs, ...looks }
+  const checks = { shadow, phoneHome }
+  const strategy = { handover, level, split, back, transition, restarts }
+  const plan = { ...strategy, warmMs, observeMs, maxPauseMs, ...checks }
   const counts = { boots, rehearsals, tries, deadline, pauseMs }
   const reason = isReason(line.reason) ? line.reason : null
-  const known = { op, release, state, from, gen, fromLevel, verdicts, loss, warm, turn, next }
-  return { ...plan, ...counts, ...known, slot: line.slot ?? null, reason, quiet: false }
+  const progress = { op, release, state, from, gen, fromLevel, verdicts, loss, warm, turn, next }
+  return { ...plan, ...counts, ...progress, slot: line.slot ?? null, reason, quiet: false }
 }
 
-function undoOf({ undo, undoAt, undoWhy }: EdgeLine): Undo | null {
+function readUndo({ undo, undoAt, undoWhy }: EdgeLine): Undo | null {
   if (undo === null) return null
   const why = undoWhy === 'aborted' || undoWhy === 'operator' ? undoWhy : 'halted'
   return { release: undo, atMs: undoAt, why }
 }
 
-function reasonOf(code: string, why: 'host' | 'own' | 'fleet'): Reason {
+function readReason(code: string, why: 'host' | 'own' | 'fleet'): Reason {
   if (isReason(code)) return code
   return why === 'host' ? 'unavailable' : why === 'own' ? 'operator' : 'halted'
 }

@@ -1,35 +1,35 @@
+/** Rules for quarantining a release on this node and for lifting the quarantine. */
 import { DAY, HOUR, MINUTE } from '../base/units.ts'
 import type { QuarantineLine, QuarantineWhy, UnquarantineLine } from '../records/journal-line.ts'
 import type { ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 import type { Quarantine, State } from './state.ts'
 
-/** A `host` cause is tried again by itself after these delays, then an operator is asked (S78). */
+/** Automatic retry delays for `host` failures. After the last, the operator must act (S78). */
 const hostRetriesMs = [30 * MINUTE, HOUR, 2 * HOUR]
 
-/** Attempts that may fail here by the release's own doing: one, and one more after completion. */
+/** Attempts allowed for a release that fails by its own fault: the first and one retry. */
 const ownTriesMax = 2
 
-/** Whether anything here keeps `release` from being started. */
 export function isQuarantined(state: State, release: ReleaseName): boolean {
   return state.quarantine.some((entry) => entry.active && entry.release === release)
 }
 
-/** The line that puts `release` in quarantine, or null if the same one is in force already. */
+/** The line that quarantines `release`; null if such a quarantine is already active. */
 export function quarantineLine(
   state: State,
   release: ReleaseName,
   cause: { readonly why: QuarantineWhy; readonly code: Reason },
   nowMs: number
 ): QuarantineLine | null {
-  const held = find(state, release, cause.why)
-  // S78: a quarantined release announced a thousand times leaves one line.
-  if (held?.active === true) return null
-  const tries = (held?.tries ?? 0) + 1
-  const usual = cause.why === 'host' ? hostRetriesMs[tries - 1] : undefined
-  // Room and rights are asked for before anything is fetched: that look a day costs nothing.
+  const existing = find(state, release, cause.why)
+  // Repeated announcements must not grow the journal (S78).
+  if (existing?.active === true) return null
+  const tries = (existing?.tries ?? 0) + 1
+  const scheduledMs = cause.why === 'host' ? hostRetriesMs[tries - 1] : undefined
+  // Space and permissions are checked before downloading, so a daily retry is cheap.
   const isCheap = cause.code === 'disk' || cause.code === 'denied'
-  const delayMs = usual ?? (cause.why === 'host' && isCheap ? DAY : undefined)
+  const delayMs = scheduledMs ?? (cause.why === 'host' && isCheap ? DAY : undefined)
   const next = delayMs === undefined ? null : nowMs + delayMs
   return { tag: 'quarantine', release, ...cause, tries, next, by: null, active: true }
 }
@@ -41,7 +41,7 @@ export function retriesDue(state: State, nowMs: number): readonly UnquarantineLi
     .map(({ release, why }) => ({ tag: 'unquarantine', release, why, by: 'retry' }))
 }
 
-/** A resume lifts what the fleet said, never what was seen here (S78). */
+/** A resume lifts the `fleet` quarantine, never one from a local failure (S78). */
 export function liftedByResume(
   state: State,
   release: ReleaseName,
@@ -59,7 +59,7 @@ export function liftedByCompletion(
   return liftedOnce(state, release, 'completed')
 }
 
-/** Where the plan fails fast, a first failure is tried once more (docs/gate.md, FAIL-FAST). */
+/** A fail-fast plan retries a first failure once. */
 export function liftedByPlan(state: State, release: ReleaseName): readonly UnquarantineLine[] {
   return liftedOnce(state, release, 'plan')
 }
@@ -70,32 +70,32 @@ function liftedOnce(
   by: 'completed' | 'plan'
 ): readonly UnquarantineLine[] {
   const entry = find(state, release, 'own')
-  const again = entry?.active === true && entry.code !== 'operator' && entry.tries < ownTriesMax
-  return again ? [{ tag: 'unquarantine', release, why: 'own', by }] : []
+  const mayRetry = entry?.active === true && entry.code !== 'operator' && entry.tries < ownTriesMax
+  return mayRetry ? [{ tag: 'unquarantine', release, why: 'own', by }] : []
 }
 
-/** By hand, with force: whatever the reason. */
+/** `quarantine clear` lifts every quarantine of the release. */
 export function liftedByHand(state: State, release: ReleaseName): readonly UnquarantineLine[] {
   return state.quarantine
     .filter((entry) => entry.active && entry.release === release)
     .map(({ why }) => ({ tag: 'unquarantine', release, why, by: 'operator' }))
 }
 
-/** An operator's yes: what this machine was to blame for, if she has seen to it. */
+/** `apply` lifts a `host` quarantine, assuming that the operator has fixed the cause. */
 export function liftedByYes(state: State, release: ReleaseName): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
-  const yes = { tag: 'unquarantine', release, why: 'host', by: 'operator' } as const
-  return entry?.active === true ? [yes] : []
+  const lifted = { tag: 'unquarantine', release, why: 'host', by: 'operator' } as const
+  return entry?.active === true ? [lifted] : []
 }
 
-/** The disk was full and is not any more: its next try need not be waited for. */
+/** Freed disk space lifts a `disk` quarantine before its scheduled retry. */
 export function liftedByRoom(state: State, release: ReleaseName): readonly UnquarantineLine[] {
   const entry = find(state, release, 'host')
   const lifted = { tag: 'unquarantine', release, why: 'host', by: 'retry' } as const
   return entry?.active === true && entry.code === 'disk' ? [lifted] : []
 }
 
-/** The list after a line. */
+/** Applies a journal line to the quarantine list. */
 export function applyQuarantine(
   list: readonly Quarantine[],
   line: QuarantineLine | UnquarantineLine,
@@ -106,13 +106,13 @@ export function applyQuarantine(
     const { release, why, tries, next, by, active } = line
     return [...others, { release, why, code, tries, nextMs: next, by, active }]
   }
-  const held = list.find(({ release, why }) => release === line.release && why === line.why)
-  return held === undefined
+  const existing = list.find(({ release, why }) => release === line.release && why === line.why)
+  return existing === undefined
     ? list
-    : [...others, { ...held, active: false, nextMs: null, by: line.by }]
+    : [...others, { ...existing, active: false, nextMs: null, by: line.by }]
 }
 
-/** How long the predecessor stays after the fleet completed or superseded a release. */
+/** How long the previous version is kept after its successor is completed or superseded. */
 export const previousStaysMs = DAY
 
 function find(state: State, release: ReleaseName, why: QuarantineWhy): Quarantine | undefined {

@@ -1,8 +1,11 @@
 import type { Code } from '../base/codes.ts'
 import type { QuarantineWhy } from '../records/journal-line.ts'
 
-/** Why an attempt ended. The column says whom it counts against; null leaves no quarantine. */
-const WHY = {
+/**
+ * The reasons an attempt can end, each with the party at fault: the release (`own`), the host or
+ * the fleet. Null causes no quarantine.
+ */
+const QUARANTINE_KINDS = {
   'start-timeout': 'own',
   'stop-timeout': 'own',
   exit: 'own',
@@ -43,7 +46,7 @@ const WHY = {
   'not-eligible': null
 } as const satisfies Readonly<Record<string, QuarantineWhy | null>>
 
-export type Reason = keyof typeof WHY
+export type Reason = keyof typeof QUARANTINE_KINDS
 
 const CODES: Readonly<Partial<Record<Reason, Code>>> = {
   'start-timeout': 'HEALTH_FAILED',
@@ -79,20 +82,20 @@ const CODES: Readonly<Partial<Record<Reason, Code>>> = {
 
 /** Which quarantine a reason sets, or null for none. */
 export function whyOf(reason: Reason): QuarantineWhy | null {
-  return WHY[reason]
+  return QUARANTINE_KINDS[reason]
 }
 
-/** The error code people see for a reason. */
+/** The user-facing error code for a reason. */
 export function codeOf(reason: Reason): Code {
   return CODES[reason] ?? 'QUARANTINED'
 }
 
-/** Whether `text`, read from a journal, is a reason of this version. */
+/** Whether `text`, read from a journal, is a reason this version knows. */
 export function isReason(text: string | null): text is Reason {
-  return text !== null && Object.hasOwn(WHY, text)
+  return text !== null && Object.hasOwn(QUARANTINE_KINDS, text)
 }
 
-/** A release that does not stay up may be left even below a floor (S102). */
+/** Whether the release cannot stay running, which permits a rollback even below a floor (S102). */
 export function doesNotStayUp(reason: Reason): boolean {
   const reasons: readonly Reason[] = ['start-timeout', 'exit', 'crash-loop', 'watchdog']
   return reasons.includes(reason)

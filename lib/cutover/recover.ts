@@ -10,7 +10,7 @@ import { committed, staysWarm, startOnTrial } from './edges/trial.ts'
 import type { Op, Slot, SlotName, State } from './state.ts'
 import { isUp, other, Turn, type Step } from './edges/turn.ts'
 
-/** What a daemon finds when it starts. */
+/** The stored state and running processes found at daemon startup. */
 export interface Found {
   readonly lines: readonly JournalDraft[]
   readonly fault: State['fault']
@@ -18,54 +18,54 @@ export interface Found {
   readonly pointer: Pointer | null
   /** The highest op that created a generation on disk. */
   readonly lastStateOp?: number
-  /** Slots that the launcher holds now; both null after the machine or the launcher restarted. */
+  /** The launcher's current slots; both null after a host or launcher restart. */
   readonly slots: State['slots']
   readonly routed: SlotName | null
-  /** The launcher lived on while the daemon was away. */
+  /** The launcher kept running while the daemon was down. */
   readonly alive: boolean
-  /** Releases that an era in force forbids to run, as last remembered; absent: none. */
+  /** Releases that an active era forbids. Default: none. */
   readonly parked?: readonly string[]
 }
 
 /**
- * The state to go on from after a crash at any point, and what to do first. The pointer is the
- * truth: a flip that happened is never undone, one that did not happen is never assumed. No
- * signature stands between it and the app.
+ * Rebuilds the state after a crash at any point, with the commands needed to continue. The pointer
+ * is authoritative: a completed flip is never undone and an incomplete one is never assumed. The
+ * installed app starts without a signature check.
  */
-export function recover(found: Found, nowMs: number): Step {
-  const { parked = [], fault, pointer } = found
-  const turn = new Turn(found.lines.reduce(applyLine, emptyState), nowMs)
-  if (fault === null) resetStaleJournal(turn, found)
-  const live = againSlot(turn.state.op, pointer) ?? liveSlot(found, pointer)
-  turn.set({ fault, parked, ...processes(found), pointer, live })
-  if (fault !== null) turn.set({ op: null, undo: null })
-  const { op } = turn.state
-  if (op !== null) recoverOp(turn, op, found.alive)
-  keepRunning(turn)
-  return turn.result(false)
+export function recover(input: Found, nowMs: number): Step {
+  const { parked = [], fault, pointer } = input
+  const step = new Turn(input.lines.reduce(applyLine, emptyState), nowMs)
+  if (fault === null) resetStaleJournal(step, input)
+  const live = restartSlot(step.state.op, pointer) ?? liveSlot(input, pointer)
+  step.set({ fault, parked, ...processes(input), pointer, live })
+  if (fault !== null) step.set({ op: null, undo: null })
+  const { op } = step.state
+  if (op !== null) recoverOp(step, op, input.alive)
+  keepRunning(step)
+  return step.result(false)
 }
 
 /**
  * A lost or outdated journal must not resume an op that is over, run its clean-up timer, or reuse
  * an op number: generations are discarded by that number.
  */
-function resetStaleJournal(turn: Turn, { lines, pointer, lastStateOp = 0 }: Found): void {
-  const { state } = turn
+function resetStaleJournal(step: Turn, { lines, pointer, lastStateOp = 0 }: Found): void {
+  const { state } = step
   const { confirmed, proposed } = journalPointers(lines)
   const lastOp = Math.max(state.lastOp, pointer?.op ?? 0, lastStateOp)
   const lastSeq = (proposed ?? confirmed)?.seq ?? 0
   const isBehind =
     pointer === null ? confirmed !== null : pointer.op === state.op?.op && pointer.seq > lastSeq
   if (!isBehind && lastOp === state.lastOp) return
-  turn.lines(compactLines({ ...state, pointer, lastOp, op: null, undo: null, gcAt: null }))
+  step.lines(compactLines({ ...state, pointer, lastOp, op: null, undo: null, gcAt: null }))
 }
 
 function processes({ slots, routed }: Found): Pick<State, 'slots' | 'routed'> {
   return { slots, routed }
 }
 
-/** Which of two processes of one release is in charge; null: there are no such two. */
-function againSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
+/** The active slot during a control restart, when both hold the same release; otherwise null. */
+function restartSlot(op: Op | null, pointer: Pointer | null): SlotName | null {
   if (op === null || op.slot === null || pointer === null) return null
   const isFlipped = op.state !== 'back' && pointer.op === op.op
   return isFlipped ? op.slot : other(op.slot)
@@ -77,75 +77,75 @@ function liveSlot({ slots, routed }: Found, pointer: Pointer | null): SlotName {
   return routed ?? (slots.a === null ? 'a' : slots.b === null ? 'b' : 'a')
 }
 
-function recoverOp(turn: Turn, op: Op, alive: boolean): void {
+function recoverOp(step: Turn, op: Op, alive: boolean): void {
   const { release } = op
-  const isEarly = isBefore(op.state, 'trial') && turn.state.pointer?.op !== op.op
+  const isEarly = isBefore(op.state, 'trial') && step.state.pointer?.op !== op.op
   if (isAgain(op) && isEarly) {
-    dropAgain(turn, op)
+    abandonRestart(step, op)
     return
   }
   switch (op.state) {
     case 'admitted':
-      turn.set({ op: { ...op, deadline: null } })
-      turn.command({ tag: 'preflight', op: op.op, release })
+      step.set({ op: { ...op, deadline: null } })
+      step.command({ tag: 'preflight', op: op.op, release })
       break
     case 'fetched':
-      turn.command({ tag: 'verify', op: op.op, release })
+      step.command({ tag: 'verify', op: op.op, release })
       break
     case 'verified':
-      turn.command({ tag: 'place', op: op.op, release })
+      step.command({ tag: 'place', op: op.op, release })
       break
     case 'unpacked':
     case 'built':
-      turn.command({ tag: 'prepare', op: op.op, release, from: op.from })
+      step.command({ tag: 'prepare', op: op.op, release, from: op.from })
       break
     case 'waiting':
-      if (op.turn !== 'no') backToWaiting(turn, op, alive)
-      // Another start of this program may be able to look.
-      else turn.set({ op: { ...op, deadline: null, reason: null } })
+      if (op.turn !== 'no') backToWaiting(step, op, alive)
+      // Clear any block: the missing check may be available after this restart.
+      else step.set({ op: { ...op, deadline: null, reason: null } })
       break
     case 'snapshot':
     case 'migrated':
     case 'shadow':
     case 'checked':
-      backToWaiting(turn, op, alive)
+      backToWaiting(step, op, alive)
       break
     case 'cutover':
-      if (turn.state.pointer?.op === op.op) goForward(turn, op)
-      else backToWaiting(turn, op, alive)
+      if (step.state.pointer?.op === op.op) enterTrial(step, op)
+      else backToWaiting(step, op, alive)
       break
     case 'trial':
-      resumeTrial(turn, op)
+      resumeTrial(step, op)
       break
     case 'committed':
-      recoverCommit(turn, op)
+      recoverCommit(step, op)
       break
     case 'back':
-      recoverBack(turn, op)
+      recoverRollback(step, op)
       break
     case 'stuck':
       break
   }
 }
 
-/** What ran goes on as it was; a restart that was cut short is not tried again. */
-function dropAgain(turn: Turn, op: Op): void {
-  const { live, slots } = turn.state
-  const mayHaveLetGo = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
-  if (mayHaveLetGo && isUp(slots[live]?.status)) letGo(turn, live)
-  turn.drop(0, 'host-lost')
+/** Abandons an interrupted control restart and keeps the old process. */
+function abandonRestart(step: Turn, op: Op): void {
+  const { live, slots } = step.state
+  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
+  if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
+  step.drop(0, 'host-lost')
 }
 
-/** Nothing was flipped: what ran goes on running, and the turn must come again. */
-function backToWaiting(turn: Turn, op: Op, alive: boolean): void {
+/** The pointer was not flipped: keeps the old version and waits for another turn. */
+function backToWaiting(step: Turn, op: Op, alive: boolean): void {
   for (const name of ['a', 'b'] as const) {
-    const slot = turn.state.slots[name]
-    if (slot?.release === op.release) turn.end(name, false)
+    const slot = step.state.slots[name]
+    if (slot?.release === op.release) step.end(name, false)
   }
-  const { live, slots } = turn.state
-  const mayHaveLetGo = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
-  if (mayHaveLetGo && isUp(slots[live]?.status)) letGo(turn, live)
-  // A daemon that died alone is not the release's doing; a machine that died may be.
+  const { live, slots } = step.state
+  const mayHaveReleased = op.state === 'cutover' && op.handover === 'exclusive' && bothSpeak(op)
+  if (mayHaveReleased && isUp(slots[live]?.status)) markReleased(step, live)
+  // A daemon crash is not the release's fault, but a host crash may be.
   const rehearsals = alive ? Math.max(0, op.rehearsals - 1) : op.rehearsals
   const gen = op.transition ? (op.from?.gen ?? op.gen) : op.gen
   const waiting = {
@@ -155,138 +155,138 @@ function backToWaiting(turn: Turn, op: Op, alive: boolean): void {
     reason: null,
     deadline: null
   } as const
-  turn.edge(0, { ...op, ...waiting, rehearsals, gen })
-  turn.command({ tag: 'end-shadow', op: op.op })
-  // A generation that nothing names is garbage.
-  if (op.state === 'cutover') turn.command({ tag: 'discard', op: op.op })
-  if (rehearsals >= rehearsalsMax) turn.drop(29, 'rehearsal-loop')
+  step.edge(0, { ...op, ...waiting, rehearsals, gen })
+  step.command({ tag: 'end-shadow', op: op.op })
+  // Discard the unreferenced generation.
+  if (op.state === 'cutover') step.command({ tag: 'discard', op: op.op })
+  if (rehearsals >= rehearsalsMax) step.drop(29, 'rehearsal-loop')
 }
 
-/** A process of which nobody knows whether it still is the one in charge. */
-function letGo(turn: Turn, name: SlotName): void {
-  const slot = turn.state.slots[name]
-  if (slot !== null) turn.slot(name, { ...slot, status: 'released' })
+/** Marks a process that may have released its lock, so that it is resumed explicitly. */
+function markReleased(step: Turn, name: SlotName): void {
+  const slot = step.state.slots[name]
+  if (slot !== null) step.slot(name, { ...slot, status: 'released' })
 }
 
-/** The flip is the point of no return: write `trial` and go forward. */
-function goForward(turn: Turn, op: Op): void {
+/** The pointer was flipped before the crash, so the trial begins. */
+function enterTrial(step: Turn, op: Op): void {
   if (!op.restarts) {
-    tellOnTrial(turn)
+    tellOnTrial(step)
     return
   }
-  const { live } = turn.state
-  const old = turn.state.slots[other(live)]
-  if (op.handover === 'exclusive' && bothSpeak(op) && isUp(old?.status)) letGo(turn, other(live))
-  const status = turn.state.slots[other(live)]?.status
+  const { live } = step.state
+  const old = step.state.slots[other(live)]
+  if (op.handover === 'exclusive' && bothSpeak(op) && isUp(old?.status)) markReleased(step, other(live))
+  const status = step.state.slots[other(live)]?.status
   const warm = old?.release === op.from?.release && staysWarm(op, status)
-  const stays = warm ? op.warmMs : op.warmMs + op.observeMs
-  const trial: Op = { ...op, state: 'trial', next: null, warm, deadline: turn.nowMs + stays }
-  if (!isAgain(op)) turn.set({ undo: null, gcAt: null })
-  turn.edge(15, trial)
-  resumeTrial(turn, trial)
+  const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
+  const trial: Op = { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs }
+  if (!isAgain(op)) step.set({ undo: null, gcAt: null })
+  step.edge(15, trial)
+  resumeTrial(step, trial)
 }
 
-function resumeTrial(turn: Turn, op: Op): void {
+function resumeTrial(step: Turn, op: Op): void {
   if (!op.restarts) {
-    tellAgain(turn, op)
+    tellAgain(step, op)
     return
   }
-  const { live, slots } = turn.state
-  const mine = slots[live]
-  const warm = isWarm(turn, op)
-  if (op.warm && !warm) turn.edge(16, { ...op, warm: false })
-  if (mine === null || mine.release !== op.release || mine.status === 'down') {
-    const isOver = mine !== null && mine.release === op.release
-    // Its start was journaled and never came: it had no chance to serve.
+  const { live, slots } = step.state
+  const current = slots[live]
+  const warm = isWarm(step, op)
+  if (op.warm && !warm) step.edge(16, { ...op, warm: false })
+  if (current === null || current.release !== op.release || current.status === 'down') {
+    const isOver = current !== null && current.release === op.release
+    // The start was journaled but never happened, so the release has not failed.
     const isFirst = op.handover === 'exclusive' && !isOver
-    if (warm && !isFirst) takeBack(turn, 31, 'exit')
-    else startOnTrial(turn)
+    if (warm && !isFirst) takeBack(step, 31, 'exit')
+    else startOnTrial(step)
     return
   }
-  // Told again it is the same: a crash may have come before it was told at all.
-  if (op.from !== null && op.level === 2 && mine.status === 'starting') turn.takeOver(live)
-  else turn.route(live)
+  // The crash may have preceded the takeover request; repeating it is harmless.
+  if (op.from !== null && op.level === 2 && current.status === 'starting') step.takeOver(live)
+  else step.route(live)
   if (!warm) {
-    turn.end(other(live), true)
+    step.end(other(live), true)
     return
   }
-  turn.command({ tag: 'keep', slot: other(live), restart: false })
-  if (op.gen === op.from?.gen) turn.command({ tag: 'arm', on: live, to: other(live) })
+  step.command({ tag: 'keep', slot: other(live), restart: false })
+  if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: live, to: other(live) })
 }
 
-function recoverCommit(turn: Turn, op: Op): void {
-  const { pointer } = turn.state
+function recoverCommit(step: Turn, op: Op): void {
+  const { pointer } = step.state
   if (op.next === null || pointer === null) return
   if (pointer.phase === 'committed' && pointer.seq >= op.next.seq) {
-    turn.set({ op: { ...op, next: pointer } })
-    committed(turn)
-  } else turn.flip(op.next)
+    step.set({ op: { ...op, next: pointer } })
+    committed(step)
+  } else step.flip(op.next)
 }
 
-/** Redo from the top: write the pointer again, then go on with what runs. */
-function recoverBack(turn: Turn, op: Op): void {
+/** Restarts an interrupted rollback from the pointer write. */
+function recoverRollback(step: Turn, op: Op): void {
   const { from, next } = op
   if (from === null) return
   if (next === null) {
-    empty(turn)
+    empty(step)
     return
   }
   if (!op.restarts) {
-    const { live, slots } = turn.state
-    const held = slots[live]
-    // It may have taken the old parameters back, and nobody wrote that down.
-    const isNamed = slotHolding(turn, op.release) !== null
-    if (held !== null && !isNamed) turn.slot(live, { ...held, release: op.release })
-    turn.flip(next)
+    const { live, slots } = step.state
+    const current = slots[live]
+    // The process may have restored the old parameters without that being journaled.
+    const isNamed = slotHolding(step, op.release) !== null
+    if (current !== null && !isNamed) step.slot(live, { ...current, release: op.release })
+    step.flip(next)
     return
   }
-  const goal = goalOf(turn, op, from.release)
-  const speaks = goal !== null && op.fromLevel === 2 && isUp(turn.state.slots[goal]?.status)
-  if (goal !== null && speaks) letGo(turn, goal)
-  if (goal !== null && turn.state.slots[goal]?.status === 'healthy') {
-    turn.set({ live: goal })
-    turn.route(goal)
+  const target = targetSlot(step, op, from.release)
+  const canResume = target !== null && op.fromLevel === 2 && isUp(step.state.slots[target]?.status)
+  if (target !== null && canResume) markReleased(step, target)
+  if (target !== null && step.state.slots[target]?.status === 'healthy') {
+    step.set({ live: target })
+    step.route(target)
   }
-  turn.flip(next)
+  step.flip(next)
 }
 
-/** Starts what the pointer names, if it should run and does not. */
-function keepRunning(turn: Turn): void {
-  const { op, pointer, live, slots, fault } = turn.state
-  endStrangers(turn)
+/** Starts the installed release if it should be running. */
+function keepRunning(step: Turn): void {
+  const { op, pointer, live, slots, fault } = step.state
+  stopStrayProcesses(step)
   if (pointer === null || op?.state === 'trial' || op?.state === 'back') return
   const slot = slots[live]
-  serveAgain(turn)
+  serveAgain(step)
   if (slot !== null && slot.status !== 'down') {
-    if (fault === null) turn.command({ tag: 'keep', slot: live, restart: true })
+    if (fault === null) step.command({ tag: 'keep', slot: live, restart: true })
   }
 }
 
-/** A process of a release that the pointer or a hand-over does not speak of has no place here. */
-function endStrangers(turn: Turn): void {
-  const { op, pointer, slots } = turn.state
-  // A recovery that died before it ended the new version left it running beside a waiting op.
-  const handing = op !== null && !isBefore(op.state, 'cutover')
-  const known = [pointer?.release, op?.from?.release, handing ? op.release : undefined]
+/** Stops processes that belong to neither the pointer nor a handover. */
+function stopStrayProcesses(step: Turn): void {
+  const { op, pointer, slots } = step.state
+  // An interrupted recovery may have left the new version running while its op waits.
+  const isHandingOver = op !== null && !isBefore(op.state, 'cutover')
+  const expected = [pointer?.release, op?.from?.release, isHandingOver ? op.release : undefined]
   for (const name of ['a', 'b'] as const) {
     const slot = slots[name]
-    if (slot !== null && !known.includes(slot.release)) turn.end(name, true)
+    if (slot !== null && !expected.includes(slot.release)) step.end(name, true)
   }
-  const extra = slots[other(turn.state.live)]
-  if (op === null && extra !== null) turn.end(other(turn.state.live), true)
+  const extra = slots[other(step.state.live)]
+  if (op === null && extra !== null) step.end(other(step.state.live), true)
 }
 
-function isWarm(turn: Turn, op: Op): boolean {
-  const old = turn.state.slots[other(turn.state.live)]
+function isWarm(step: Turn, op: Op): boolean {
+  const old = step.state.slots[other(step.state.live)]
   return op.warm && isUp(old?.status) && old?.release === op.from?.release
 }
 
-function goalOf(turn: Turn, { slot }: Op, release: string): SlotName | null {
-  if (slot === null) return slotHolding(turn, release)
-  return turn.state.slots[other(slot)] === null ? null : other(slot)
+function targetSlot(step: Turn, { slot }: Op, release: string): SlotName | null {
+  if (slot === null) return slotHolding(step, release)
+  return step.state.slots[other(slot)] === null ? null : other(slot)
 }
 
-function slotHolding(turn: Turn, release: string): SlotName | null {
-  const held = (slot: Slot | null): boolean => slot?.release === release
-  return held(turn.state.slots.a) ? 'a' : held(turn.state.slots.b) ? 'b' : null
+function slotHolding(step: Turn, release: string): SlotName | null {
+  const holds = (slot: Slot | null): boolean => slot?.release === release
+  return holds(step.state.slots.a) ? 'a' : holds(step.state.slots.b) ? 'b' : null
 }

@@ -1,59 +1,60 @@
+/** State types of the cutover state machine, which installs releases on one node. */
 import type { OpStateName, QuarantineWhy } from '../records/journal-line.ts'
 import type { Pair, Pointer, ReleaseName } from '../records/pointer.ts'
 import type { Reason } from './reasons.ts'
 
 export type SlotName = 'a' | 'b'
 
-/** A process slot as this node last saw it; null: nothing runs there. */
+/** The last known state of an app process. */
 export interface Slot {
   readonly release: ReleaseName
-  /** Of a process that took another release without a new start: whose tree it runs from. */
+  /** After an in-place parameter update: the release whose files the process still runs from. */
   readonly tree?: ReleaseName
   /**
-   * `down`: ended by itself, to be started again; `ending`: we are ending it; `taking`: told to be
-   * in charge; `released`: it gave that up and can have it back.
+   * `down`: exited, awaiting restart; `ending`: being stopped; `taking`: asked to become active;
+   * `released`: inactive but able to resume.
    */
   readonly status: 'starting' | 'healthy' | 'bad' | 'down' | 'ending' | 'taking' | 'released'
-  /** Times of exits that nobody asked for, newest last, at most the last minute. */
+  /** Times of unexpected exits within the last minute, newest last. */
   readonly exits: readonly number[]
 }
 
-/** Of an upgrade under way. */
+/** The state of an upgrade in progress. */
 export type OpState = Exclude<OpStateName, 'idle'>
 
 export type Insistence = 'off' | 'prefer' | 'require'
 export type Verdict = 'off' | 'unavailable' | 'pass' | 'fail'
 
-/** What a rehearsal found. `unavailable` is neither: this machine cannot look. */
+/** Rehearsal results. `unavailable` means that this host could not run the check. */
 export interface Verdicts {
   readonly shadow: Verdict
   readonly phoneHome: Verdict
 }
 
-/** What a release asks of its hand-over, from its run spec and from the state that is here. */
+/** How a release is handed over, derived from its run spec and the local app state. */
 export interface HandoverPlan {
-  /** The generation it runs on when nothing is migrated; a fresh one at a first install. */
+  /** The generation to use if nothing is migrated; a new one for a first install. */
   readonly gen: string
   readonly handover: 'overlap' | 'exclusive'
   readonly warmMs: number
   readonly observeMs: number
-  /** 0: signals only; 1: sockets are passed; 2: it speaks the control stream. */
+  /** 0: signals only; 1: inherits sockets; 2: uses the control stream. */
   readonly level: 0 | 1 | 2
-  /** Level 1: the old version goes on accepting while it is warm. */
+  /** Level 1: the old version keeps accepting connections while on standby. */
   readonly split: boolean
-  /** By which way what ran before can be had again, once the new version has written. */
+  /** How to roll back after the new version has written data. */
   readonly back: 'code' | 'snapshot' | 'none'
-  /** A new generation of the state must be made. */
+  /** Whether the state must be migrated to a new generation. */
   readonly transition: boolean
-  /** For how long nobody may serve while an exclusive one takes over; null: that is not bounded. */
+  /** Maximum downtime of an exclusive handover; null for no limit. */
   readonly maxPauseMs: number | null
-  /** False: the process that runs is told what is new, and stays. */
+  /** False if the running process is updated in place. */
   readonly restarts: boolean
   readonly shadow: Insistence
   readonly phoneHome: Insistence
 }
 
-/** A plan that is not made yet, and one of a journal that knew no more than this. */
+/** Defaults for an op that is not yet prepared, and for journals that lack these fields. */
 export const plainPlan: Omit<HandoverPlan, 'gen' | 'handover' | 'warmMs' | 'observeMs'> = {
   level: 0,
   split: false,
@@ -70,14 +71,14 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly op: number
   readonly release: ReleaseName
   readonly state: OpState
-  /** What ran before; null at a first install. */
+  /** The version being replaced; null for a first install. */
   readonly from: Pair | null
   /** Known from `prepared` on. */
   readonly gen: string | null
   readonly handover: 'overlap' | 'exclusive' | null
-  /** Level of what ran before. */
+  /** Integration level of the version being replaced. */
   readonly fromLevel: 0 | 1 | 2
-  /** Where the new process runs, of an op that starts anew what runs; else the release tells. */
+  /** The new process's slot in a control restart. Otherwise null: the release identifies it. */
   readonly slot: SlotName | null
   /** In trial: the old version still runs and can take over at once. */
   readonly warm: boolean
@@ -85,22 +86,22 @@ export interface Op extends Omit<HandoverPlan, 'gen' | 'handover'> {
   readonly boots: number
   readonly rehearsals: number
   readonly tries: number
-  /** Absolute ms: next fetch or try of a hook, end of a block, of warmth, of the trial. */
+  /** Wall time of the next retry, or the end of a block, warm period or trial. */
   readonly deadline: number | null
   /**
-   * `baseline-bad` before any failure: the old version was bad first, do not blame the new (S76).
-   * `unavailable` while waiting: blocked, for this machine cannot look as it must; `pause`: for it
-   * would leave nobody serving for too long.
+   * The failure reason. Before a failure, `baseline-bad` means that the old version was already
+   * unhealthy, so the new one is not blamed (S76). While waiting, the op is blocked by
+   * `unavailable` (a required check cannot run) or `pause` (too much downtime).
    */
   readonly reason: Reason | null
   readonly verdicts: Verdicts | null
-  /** For how long nobody would have served, as the rehearsal measured it. */
+  /** Expected downtime, as measured by the rehearsal. */
   readonly pauseMs: number
-  /** An operator accepted that what was written since the hand-over stays behind. */
+  /** The operator accepted losing data written since the handover. */
   readonly loss: boolean
-  /** In cutover: nobody writes the state any more. Not journaled: a crash begins again. */
+  /** The old process has stopped writing. Not journaled: a crash restarts the handover. */
   readonly quiet: boolean
-  /** A pointer on its way to disk. */
+  /** The pointer being written. */
   readonly next: Pointer | null
 }
 
@@ -111,24 +112,24 @@ export interface Quarantine {
   readonly tries: number
   readonly nextMs: number | null
   readonly by: string | null
-  /** False: ended, only its tries are remembered. */
+  /** False once lifted; the entry remains to count attempts. */
   readonly active: boolean
 }
 
-/** Nobody serves: an exclusive hand-over took the old version away, and the new one is not well. */
+/** Downtime during an exclusive handover, until the new version is healthy. */
 export interface Gap {
-  /** When that has lasted too long; null: it may last. */
+  /** Deadline; null for no limit. */
   readonly endMs: number | null
 }
 
 export interface Undo {
   readonly release: ReleaseName
-  /** Null: there is no way back, it is kept. */
+  /** When to roll back; null if rollback is impossible and the release is kept. */
   readonly atMs: number | null
   readonly why: 'halted' | 'aborted' | 'operator'
 }
 
-/** All the upgrade machine knows. A value: `step` makes a new one. */
+/** The complete, immutable state; `step` returns a new one. */
 export interface State {
   readonly pointer: Pointer | null
   readonly op: Op | null
@@ -137,34 +138,34 @@ export interface State {
   readonly undo: Undo | null
   /** Newest release committed here that the fleet completed. */
   readonly lastGood: ReleaseName | null
-  /** When the predecessor may go. */
+  /** When the previous version may be removed. */
   readonly gcAt: number | null
   readonly held: boolean
-  /** Releases that a floor forbids to go back to; told anew after each start, not journaled. */
+  /** Releases that a floor excludes as rollback targets. Not journaled; set after each start. */
   readonly barred: readonly ReleaseName[]
-  /** Of those, the ones that were aborted too: nothing leads back to them. */
+  /** Barred releases that were also aborted, and are never rolled back to. */
   readonly dead: readonly ReleaseName[]
-  /** Releases that do not support an era in force: none is started here. Told like `barred`. */
+  /** Releases that lack an active era and must not start. Not journaled. */
   readonly parked: readonly ReleaseName[]
-  /** Hand-over class of what the pointer names. */
+  /** Handover mode of the installed release. */
   readonly handover: 'overlap' | 'exclusive'
-  /** Level of what the pointer names. */
+  /** Integration level of the installed release. */
   readonly level: 0 | 1 | 2
-  /** Level of what ran before that. */
+  /** Integration level of the previous release. */
   readonly prevLevel: 0 | 1 | 2
-  /** Whether a start of its own came with what the pointer names. */
+  /** Whether installing the current release started a new process. */
   readonly restarts: boolean
-  /** Slot of what the pointer names, or of what served last. */
+  /** Slot of the installed release, or of the process that served last. */
   readonly live: SlotName
-  /** Slot that gets new connections; null: they wait. */
+  /** Slot that receives new connections; null while they are queued. */
   readonly routed: SlotName | null
-  /** A pointer on its way to disk outside any op. */
+  /** A pointer being written outside any op. */
   readonly pending: Pointer | null
   readonly slots: Readonly<Record<SlotName, Slot | null>>
-  /** Not journaled: a daemon that comes back does not know since when. */
+  /** Not journaled, so its deadline is lost when the daemon restarts. */
   readonly gap: Gap | null
-  /** When a process that ended by itself is started again. */
+  /** When to restart a process that exited. */
   readonly restartAt: number | null
-  /** The journal cannot be trusted: run what the pointer names, start no upgrade. */
+  /** Set if the journal is unusable: the installed release runs, but no upgrade starts. */
   readonly fault: 'JOURNAL_DAMAGED' | 'JOURNAL_NEWER' | null
 }

@@ -24,42 +24,42 @@ import { letGo, tick } from './edges/tick.ts'
 import { keptVersions, Turn, type Step } from './edges/turn.ts'
 
 /**
- * One event, one step: the new state, the journal lines that must be durable first, and then the
- * commands. An event that meets no edge is ignored, never an error. `nowMs` is wall time, read
- * once by the caller.
+ * The cutover state machine's pure transition function. Returns the new state, the journal lines to
+ * persist, and the commands to execute afterwards. An event that matches no edge is ignored.
+ * `nowMs` is wall time.
  */
 export function step(state: State, event: Event, nowMs: number): Step {
-  const turn = new Turn(state, nowMs)
-  // What an era forbids is obeyed also where the journal cannot be written.
-  if (event.tag === 'park') return turn.result(!park(turn, event.releases))
-  return turn.result(!(event.tag === 'forget' ? forget(turn) : dispatch(turn, event)))
+  const builder = new Turn(state, nowMs)
+  // Era restrictions apply even when the journal is unusable.
+  if (event.tag === 'park') return builder.result(!park(builder, event.releases))
+  return builder.result(!(event.tag === 'forget' ? forget(builder) : dispatch(builder, event)))
 }
 
-/** The version before goes at once, where nothing is under way that may need it. */
-function forget(turn: Turn): boolean {
-  const { op, pointer, pending, fault } = turn.state
+/** Drops the previous version, unless an operation in progress may need it. */
+function forget(builder: Turn): boolean {
+  const { op, pointer, pending, fault } = builder.state
   const isFree = op === null && pending === null && fault === null
-  return isFree && pointer !== null && pointer.prev !== null && letGo(turn)
+  return isFree && pointer !== null && pointer.prev !== null && letGo(builder)
 }
 
-function dispatch(turn: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
+function dispatch(builder: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>): boolean {
   switch (event.tag) {
     case 'want':
-      return want(turn, event.release, event.kind)
+      return want(builder, event.release, event.kind)
     case 'preflighted':
     case 'fetched':
     case 'verified':
     case 'placed':
-      return advance(turn, event.op, event.tag)
+      return advance(builder, event.op, event.tag)
     case 'prepared':
-      return advance(turn, event.op, event.tag, event.plan)
+      return advance(builder, event.op, event.tag, event.plan)
     case 'no-source':
     case 'hash-differs':
-      return retryFetch(turn, event.op, event.tag === 'hash-differs')
+      return retryFetch(builder, event.op, event.tag === 'hash-differs')
     case 'failed':
-      return fail(turn, event.op, event.reason)
+      return fail(builder, event.op, event.reason)
     case 'withhold':
-      return rehearsal.withhold(turn, event.release) || stopCutover(turn, event.release)
+      return rehearsal.withhold(builder, event.release) || stopCutover(builder, event.release)
     case 'healthy':
     case 'unhealthy':
     case 'start-timeout':
@@ -75,13 +75,13 @@ function dispatch(turn: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>)
     case 'primary':
     case 'takeover-timeout':
     case 'refused':
-      return slotEvent(turn, event.slot, event)
+      return slotEvent(builder, event.slot, event)
     case 'flipped':
-      return flipped(turn, event.seq)
+      return onFlipped(builder, event.seq)
     case 'flip-failed':
-      return flipFailed(turn, event)
+      return onFlipFailed(builder, event)
     case 'tick':
-      return tick(turn)
+      return tick(builder)
     case 'go':
     case 'restart':
     case 'shadow':
@@ -92,9 +92,9 @@ function dispatch(turn: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>)
     case 'shadow-ready':
     case 'shadowed':
     case 'confirmed':
-      return rehearse(turn, event)
+      return dispatchRehearsal(builder, event)
     case 'sealed':
-      return sealed(turn, event.op, event.gen)
+      return sealed(builder, event.op, event.gen)
     case 'halted':
     case 'undo':
     case 'resume':
@@ -107,73 +107,73 @@ function dispatch(turn: Turn, event: Exclude<Event, { tag: 'park' | 'forget' }>)
     case 'clear':
     case 'apply':
     case 'retry':
-      return fleetOrOperator(turn, event)
+      return dispatchExternal(builder, event)
     default:
       return unreachable(event)
   }
 }
 
-function rehearse(turn: Turn, event: Rehearsed): boolean {
+function dispatchRehearsal(builder: Turn, event: Rehearsed): boolean {
   switch (event.tag) {
     case 'go':
     case 'shadow':
-      return rehearsal.go(turn, event.release, event.tag)
+      return rehearsal.go(builder, event.release, event.tag)
     case 'restart':
-      return restart(turn)
+      return restart(builder)
     case 'confirmed':
-      return rehearsal.confirmed(turn, event)
+      return rehearsal.confirmed(builder, event)
     case 'snapped':
-      return rehearsal.snapped(turn, event.op)
+      return rehearsal.snapped(builder, event.op)
     case 'rehearsed':
-      return rehearsal.rehearsed(turn, event.op, event.pauseMs)
+      return rehearsal.rehearsed(builder, event.op, event.pauseMs)
     case 'retry-later':
-      return rehearsal.retryLater(turn, event.op)
+      return rehearsal.retryLater(builder, event.op)
     case 'unavailable':
-      return rehearsal.unavailable(turn, event.op, event.what)
+      return rehearsal.unavailable(builder, event.op, event.what)
     case 'shadow-ready':
-      return rehearsal.shadowReady(turn, event.op)
+      return rehearsal.shadowReady(builder, event.op)
     case 'shadowed':
-      return rehearsal.shadowed(turn, event)
+      return rehearsal.shadowed(builder, event)
     default:
       return unreachable(event)
   }
 }
 
-function fleetOrOperator(turn: Turn, event: FromOutside): boolean {
-  // Nothing may be added to a journal that cannot be read; a floor is not journaled.
-  if (turn.state.fault !== null && event.tag !== 'floor') return false
+function dispatchExternal(builder: Turn, event: FromOutside): boolean {
+  // Never append to an unusable journal. `floor` is allowed because it is not journaled.
+  if (builder.state.fault !== null && event.tag !== 'floor') return false
   switch (event.tag) {
     case 'halted':
-      return halted(turn, event.release, event.why)
+      return halted(builder, event.release, event.why)
     case 'undo':
-      return undo(turn, event)
+      return undo(builder, event)
     case 'resume':
-      return resume(turn, event.release, event.by)
+      return resume(builder, event.release, event.by)
     case 'completed':
-      return completed(turn, event.release)
+      return onCompleted(builder, event.release)
     case 'superseded':
-      return dropEarly(turn, event.release, 'superseded') || outlived(turn, event.release)
+      return dropEarly(builder, event.release, 'superseded') || onInstalledSuperseded(builder, event.release)
     case 'hold': {
-      if (turn.state.held === event.on) return false
-      turn.line({ tag: 'hold', on: event.on })
-      if (event.on && !rehearsal.withhold(turn, null)) stopCutover(turn, null)
+      if (builder.state.held === event.on) return false
+      builder.line({ tag: 'hold', on: event.on })
+      if (event.on && !rehearsal.withhold(builder, null)) stopCutover(builder, null)
       return true
     }
     case 'floor':
-      turn.set({ barred: event.barred, dead: event.dead ?? [] })
+      builder.set({ barred: event.barred, dead: event.dead ?? [] })
       return true
     case 'rollback':
-      return rollback(turn, event.acceptLoss === true)
+      return rollback(builder, event.acceptLoss === true)
     case 'keep':
-      return keep(turn)
+      return keep(builder)
     case 'clear':
     case 'apply':
     case 'retry': {
-      const isRoom = event.tag === 'retry' && event.room === true
-      const lifted = lifts[isRoom ? 'room' : event.tag](turn.state, event.release)
-      turn.lines(lifted)
-      const isFreed = event.tag === 'apply' && rehearsal.unblock(turn, event.release)
-      return lifted.length > 0 || isFreed
+      const hasFreeSpace = event.tag === 'retry' && event.room === true
+      const lifted = lifts[hasFreeSpace ? 'room' : event.tag](builder.state, event.release)
+      builder.lines(lifted)
+      const isUnblocked = event.tag === 'apply' && rehearsal.unblock(builder, event.release)
+      return lifted.length > 0 || isUnblocked
     }
     default:
       return unreachable(event)
@@ -187,64 +187,64 @@ const lifts = {
   room: liftedByRoom
 }
 
-function flipped(turn: Turn, seq: number): boolean {
-  const { op, pending } = turn.state
+function onFlipped(builder: Turn, seq: number): boolean {
+  const { op, pending } = builder.state
   if (pending?.seq === seq) {
-    turn.set({ pointer: pending, pending: null })
-    turn.command({ tag: 'gc', keep: keptVersions(turn.state) })
+    builder.set({ pointer: pending, pending: null })
+    builder.command({ tag: 'gc', keep: keptVersions(builder.state) })
     return true
   }
   if (op?.next?.seq !== seq) return false
-  if (op.state === 'cutover') (op.restarts ? beginTrial : tellOnTrial)(turn)
-  else if (op.state === 'committed') committed(turn)
+  if (op.state === 'cutover') (op.restarts ? beginTrial : tellOnTrial)(builder)
+  else if (op.state === 'committed') committed(builder)
   else {
-    assert(op.state === 'back', 'only a hand-over, a commit and a take-back write a pointer')
-    turn.set({ pointer: op.next, op: { ...op, next: null, deadline: null } })
-    if (!tellOld(turn)) proceedBack(turn)
+    assert(op.state === 'back', 'only a handover, commit or rollback writes a pointer')
+    builder.set({ pointer: op.next, op: { ...op, next: null, deadline: null } })
+    if (!tellOld(builder)) proceedBack(builder)
   }
   return true
 }
 
-function flipFailed(turn: Turn, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
-  const { op, pending } = turn.state
+function onFlipFailed(builder: Turn, event: Extract<Event, { tag: 'flip-failed' }>): boolean {
+  const { op, pending } = builder.state
   if (pending?.seq === event.seq) {
-    turn.set({ pending: null })
+    builder.set({ pending: null })
     return true
   }
   if (op?.next?.seq !== event.seq) return false
-  if (op.state === 'cutover') notCutOver(turn, event.reason)
-  else flipLater(turn)
+  if (op.state === 'cutover') notCutOver(builder, event.reason)
+  else flipLater(builder)
   return true
 }
 
-/** Edge 30 for a hand-over that has flipped nothing yet. */
-function stopCutover(turn: Turn, release: ReleaseName | null): boolean {
-  const { op } = turn.state
+/** Edge 30: aborts a handover that has not yet proposed a pointer. */
+function stopCutover(builder: Turn, release: ReleaseName | null): boolean {
+  const { op } = builder.state
   if (op?.state !== 'cutover' || op.next !== null) return false
   if (release !== null && op.release !== release) return false
-  notCutOver(turn, 'held')
+  notCutOver(builder, 'held')
   return true
 }
 
-function completed(turn: Turn, release: ReleaseName): boolean {
-  const lifted = liftedByCompletion(turn.state, release)
-  turn.lines(lifted)
-  const { pointer, lastGood } = turn.state
+function onCompleted(builder: Turn, release: ReleaseName): boolean {
+  const lifted = liftedByCompletion(builder.state, release)
+  builder.lines(lifted)
+  const { pointer, lastGood } = builder.state
   if (pointer?.release !== release || lastGood === release) return lifted.length > 0
-  noteEnd(turn, release, 'completed')
+  recordRolloutEnd(builder, release, 'completed')
   return true
 }
 
-function outlived(turn: Turn, release: ReleaseName): boolean {
-  const { pointer, gcAt } = turn.state
+function onInstalledSuperseded(builder: Turn, release: ReleaseName): boolean {
+  const { pointer, gcAt } = builder.state
   if (pointer?.release !== release || pointer.prev === null || gcAt !== null) return false
-  noteEnd(turn, release, 'superseded')
+  recordRolloutEnd(builder, release, 'superseded')
   return true
 }
 
-/** Edge 38: from now the predecessor stays a day longer, however long ago the own trial ended. */
-function noteEnd(turn: Turn, release: ReleaseName, how: 'completed' | 'superseded'): void {
-  const prev = turn.state.pointer?.prev ?? null
-  const gcAt = prev === null ? null : (turn.state.gcAt ?? turn.nowMs + previousStaysMs)
-  turn.line({ tag: 'completed', release, how, gcAt })
+/** Starts the previous version's retention period, regardless of when the local trial ended. */
+function recordRolloutEnd(builder: Turn, release: ReleaseName, how: 'completed' | 'superseded'): void {
+  const prev = builder.state.pointer?.prev ?? null
+  const gcAt = prev === null ? null : (builder.state.gcAt ?? builder.nowMs + previousStaysMs)
+  builder.line({ tag: 'completed', release, how, gcAt })
 }

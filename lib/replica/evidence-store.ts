@@ -8,8 +8,8 @@ import { hash } from '../trust/hash.ts'
 
 const magic = fromText('upswell/evidence/1\n')
 const hashBytes = 32
-/** Length of a statement, and when it was heard. */
-const headBytes = 2 + 8
+/** Record header: length and receipt time. */
+const headerBytes = 2 + 8
 
 export interface EvidenceStoreOptions {
   readonly path: string
@@ -47,8 +47,8 @@ export class EvidenceStore {
     const { path, pool, nowMs } = options
     try {
       const bytes = await disk.read(path)
-      const kept = bytes === null ? [] : readKept(bytes)
-      if (kept !== null) pool.restore(kept, nowMs)
+      const records = bytes === null ? [] : decodeRecords(bytes)
+      if (records !== null) pool.restore(records, nowMs)
       else {
         log('evidence-damaged', { path })
         await disk.rename(path, `${path}.damaged`)
@@ -72,11 +72,11 @@ export class EvidenceStore {
   }
 
   async #write(): Promise<void> {
-    const kept = this.#pool.kept()
-    if (kept === this.#written) return
+    const records = this.#pool.kept()
+    if (records === this.#written) return
     try {
-      await this.#disk.writeDurable(this.#path, writeKept(kept))
-      this.#written = kept
+      await this.#disk.writeDurable(this.#path, encodeRecords(records))
+      this.#written = records
       this.#isFailing = false
     } catch (error) {
       if (!isOtaError(error)) throw error
@@ -86,34 +86,36 @@ export class EvidenceStore {
   }
 }
 
-/** Magic, each statement behind its length (u16 LE) and receipt (u64 LE, unix ms), and a hash. */
-function writeKept(kept: readonly Kept[]): Bytes {
-  const parts = kept.flatMap(({ wire, receivedMs }) => {
-    const head = new Uint8Array(headBytes)
-    const view = new DataView(head.buffer)
+/**
+ * Format: magic; per record a length (u16 LE), receipt time (u64 LE, unix ms) and bytes; a hash.
+ */
+function encodeRecords(records: readonly Kept[]): Bytes {
+  const parts = records.flatMap(({ wire, receivedMs }) => {
+    const header = new Uint8Array(headerBytes)
+    const view = new DataView(header.buffer)
     view.setUint16(0, wire.byteLength, true)
     view.setBigUint64(2, BigInt(Math.max(0, Math.floor(receivedMs))), true)
-    return [head, wire]
+    return [header, wire]
   })
   const body = concat([magic, ...parts])
   return concat([body, hash([body])])
 }
 
 /** Null if the file is damaged or in another format. */
-function readKept(bytes: Bytes): readonly Kept[] | null {
+function decodeRecords(bytes: Bytes): readonly Kept[] | null {
   const end = bytes.byteLength - hashBytes
   if (end < magic.byteLength || !equal(bytes.subarray(0, magic.byteLength), magic)) return null
   if (!equal(hash([bytes.subarray(0, end)]), bytes.subarray(end))) return null
   const view = new DataView(bytes.buffer, bytes.byteOffset, end)
-  const kept: Kept[] = []
-  let at = magic.byteLength
-  while (at + headBytes <= end) {
-    const from = at + headBytes
-    const to = from + view.getUint16(at, true)
+  const records: Kept[] = []
+  let offset = magic.byteLength
+  while (offset + headerBytes <= end) {
+    const from = offset + headerBytes
+    const to = from + view.getUint16(offset, true)
     if (to > end) return null
-    const receivedMs = Number(view.getBigUint64(at + 2, true))
-    kept.push({ wire: bytes.slice(from, to), receivedMs })
-    at = to
+    const receivedMs = Number(view.getBigUint64(offset + 2, true))
+    records.push({ wire: bytes.slice(from, to), receivedMs })
+    offset = to
   }
-  return at === end ? kept : null
+  return offset === end ? records : null
 }

@@ -1,3 +1,4 @@
+/** Loads or creates a replica's key pair and membership. */
 import { alloc, fromText, toText, type Bytes } from '../base/bytes.ts'
 import type { Code } from '../base/codes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'

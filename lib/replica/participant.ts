@@ -12,7 +12,7 @@ import type { Decision } from '../rollout/decide/decision.ts'
 import type { DecideInput } from '../rollout/decide/input.ts'
 import type { RolloutMemory } from '../rollout/decide/memory.ts'
 
-interface ParticipantParts {
+interface ParticipantDeps {
   readonly authority: Pick<Authority, 'believed'>
   readonly pool: Pool
   readonly said: Said
@@ -33,24 +33,24 @@ interface Step {
  * only once the decision behind it is on disk; otherwise a restarted node could contradict it.
  */
 export class Participant {
-  readonly #parts: ParticipantParts
+  readonly #deps: ParticipantDeps
   readonly #queue = new SerialQueue()
   /** Drafts stay here after a failed write, until a later step succeeds. */
   readonly #unsigned = new Map<string, EvidenceDraft>()
 
-  constructor(parts: ParticipantParts) {
-    this.#parts = parts
+  constructor(deps: ParticipantDeps) {
+    this.#deps = deps
   }
 
   /** Publishes the evidence signed before a restart, which peers may have lost. */
   republish(): void {
-    const { said, wire } = this.#parts
+    const { said, wire } = this.#deps
     for (const evidence of said.all()) wire.publish(evidence.wire)
   }
 
   step(input: DecideInput): Step {
     const decision = decide(input)
-    const persisted = this.#parts.persist(decision.memory, input.nowMs)
+    const persisted = this.#deps.persist(decision.memory, input.nowMs)
     // The write may fail before the queued task awaits it.
     persisted.catch(noop)
     const published = this.#queue.run(async () => {
@@ -66,7 +66,7 @@ export class Participant {
 
   /** Signs and publishes a vote; false if it repeats the current one. Throws as `draftVote`. */
   async vote(ballot: Ballot, nowMs: number): Promise<boolean> {
-    const { authority, pool, said, nodeKey } = this.#parts
+    const { authority, pool, said, nodeKey } = this.#deps
     return await this.#queue.run(async () => {
       const { believed } = authority
       const draft = draftVote({ believed, pool, nodeKey, said: said.all(), nowMs }, ballot)
@@ -80,7 +80,7 @@ export class Participant {
   }
 
   async #publish(drafts: readonly EvidenceDraft[], nowMs: number): Promise<void> {
-    const { said, wire } = this.#parts
+    const { said, wire } = this.#deps
     const signed = await said.say(drafts, Math.floor(nowMs / 1_000))
     for (const evidence of signed) wire.publish(evidence.wire)
   }

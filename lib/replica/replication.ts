@@ -10,7 +10,7 @@ import type { Wire } from '../gossip/wire.ts'
 /** First byte of a feed block that holds evidence instead of a statement. */
 const evidenceByte = 0x01
 
-interface ReplicationParts {
+interface ReplicationDeps {
   readonly clock: Clock
   readonly authority: Authority
   readonly pool: Pool
@@ -44,17 +44,17 @@ export function trackAuthority(pool: Pool, authority: Authority): Closable {
  * their blocks to the authority or the evidence pool.
  */
 export class Replication extends Life {
-  readonly #parts: ReplicationParts
+  readonly #deps: ReplicationDeps
   readonly #hooks: ReplicationHooks
 
-  constructor(parts: ReplicationParts, hooks: ReplicationHooks) {
+  constructor(deps: ReplicationDeps, hooks: ReplicationHooks) {
     super()
-    this.#parts = parts
+    this.#deps = deps
     this.#hooks = hooks
   }
 
   protected override async start(): Promise<void> {
-    const { authority, store, wire } = this.#parts
+    const { authority, store, wire } = this.#deps
     const { onChange, schedule = runNow } = this.#hooks
     if (wire !== null) this.own({ close: wire.onChange(onChange) })
     if (wire !== null && store !== null) {
@@ -72,13 +72,13 @@ export class Replication extends Life {
   }
 
   async #openFeeds(): Promise<void> {
-    const { authority, store } = this.#parts
+    const { authority, store } = this.#deps
     if (this.closing === null) await store?.openFeeds(authority.believed.trust?.body.feeds ?? [])
   }
 
   /** Whether the block was useful. Duplicates are, or a feed read again would count as junk. */
   async #receive(feed: Bytes, bytes: Bytes): Promise<boolean> {
-    const { clock, authority, pool, wire } = this.#parts
+    const { clock, authority, pool, wire } = this.#deps
     const { onChange, onFeedEvidence, onFeedStatement, sourceName } = this.#hooks
     if (bytes[0] === evidenceByte) {
       const offer = wire?.publish(bytes) ?? pool.offer(bytes, clock.wallMs())

@@ -4,47 +4,47 @@ import { go } from './rehearse.ts'
 import { other, type Turn } from './turn.ts'
 
 /**
- * What runs gives way to itself: a control of a rollout that asks for it restarts its old version
- * as others start the new one, so that the restart is not blamed on the release. The edges are
- * those of an upgrade; the pointer names the same pair all along, and nothing is quarantined.
+ * Control restarts. A rollout can ask control nodes to restart their old version while treated
+ * nodes start the new one, so that the effects of restarting are not blamed on the release. The
+ * edges are those of an upgrade, but the pointer keeps its release and nothing is quarantined.
  */
 
-/** Whether what runs could be started anew now: it is well, and nothing else is under way. */
+/** Whether the app is healthy and no other operation prevents a restart. */
 export function mayRestart({ op, pointer, pending, undo, ...state }: State): boolean {
   const { held, fault, slots, live, parked } = state
-  // what waits for its turn makes room, and lies here when it is wanted again
+  // A staged release can be dropped: its files stay on disk for later.
   const isFree = op === null || (op.state === 'waiting' && op.turn === 'no')
-  const isGoing = undo !== null && undo.atMs !== null
-  if (!isFree || isGoing || held || fault !== null || pending !== null) return false
+  const isUndoScheduled = undo !== null && undo.atMs !== null
+  if (!isFree || isUndoScheduled || held || fault !== null || pending !== null) return false
   if (pointer?.phase !== 'committed' || parked.includes(pointer.release)) return false
   return slots[live]?.status === 'healthy' && slots[other(live)] === null
 }
 
-/** Edge 4 out of idle: its tree is here. Enrolment is the caller's and comes before this. */
-export function restart(turn: Turn): boolean {
-  const { op, pointer, level } = turn.state
-  if (pointer === null || !mayRestart(turn.state)) return false
-  if (op !== null) turn.drop(24, 'superseded')
+/** Edge 4 from idle, since the tree is already on disk. The caller must enrol first. */
+export function restart(step: Turn): boolean {
+  const { op, pointer, level } = step.state
+  if (pointer === null || !mayRestart(step.state)) return false
+  if (op !== null) step.drop(24, 'superseded')
   const { release, gen } = pointer
   const from = { release, gen }
-  const begun = { ...blankOp, op: turn.state.lastOp + 1, release, from, fromLevel: level }
-  turn.edge(4, { ...begun, state: 'unpacked' })
-  turn.command({ tag: 'prepare', op: begun.op, release, from })
+  const restartOp = { ...blankOp, op: step.state.lastOp + 1, release, from, fromLevel: level }
+  step.edge(4, { ...restartOp, state: 'unpacked' })
+  step.command({ tag: 'prepare', op: restartOp.op, release, from })
   return true
 }
 
-/** Edge 6 and at once 7: its turn has come already. */
-export function preparedAgain(turn: Turn, op: Op, plan: HandoverPlan): void {
-  const same = { restarts: true, transition: false, back: 'code' } as const
-  turn.edge(6, { ...op, ...plan, ...same, state: 'waiting', turn: 'no' })
-  if (!go(turn, op.release, 'go')) turn.drop(26, 'held')
+/** Edges 6 and 7 together: a restart does not wait for a turn. */
+export function preparedAgain(step: Turn, op: Op, plan: HandoverPlan): void {
+  const restartPlan = { restarts: true, transition: false, back: 'code' } as const
+  step.edge(6, { ...op, ...plan, ...restartPlan, state: 'waiting', turn: 'no' })
+  if (!go(step, op.release, 'go')) step.drop(26, 'held')
 }
 
-/** A restart that has not begun its hand-over makes way; false: one has, and comes to its end. */
-export function dropRestart(turn: Turn): boolean {
-  const { op } = turn.state
+/** Cancels a pending restart. Returns false if its handover has begun and must finish. */
+export function dropRestart(step: Turn): boolean {
+  const { op } = step.state
   if (op === null || !isAgain(op)) return true
   if (!isBefore(op.state, 'cutover')) return false
-  turn.drop(24, 'superseded')
+  step.drop(24, 'superseded')
   return true
 }

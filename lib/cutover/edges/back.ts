@@ -1,3 +1,4 @@
+/** Transitions that carry out a rollback to the previous version. */
 import { assert } from '../../base/assert.ts'
 import type { Pair, Pointer } from '../../records/pointer.ts'
 import type { SlotEvent } from '../events.ts'
@@ -7,16 +8,16 @@ import { sameAgain } from './handover.ts'
 import { isAgain } from './op.ts'
 import { isUp, nextSeq, other, type Turn } from './turn.ts'
 
-/** A pair one may go back to, and what becomes of the state on the way. */
+/** The release and generation to roll back to, and how the app's state is handled. */
 export interface WayBack {
   readonly pair: Pair
-  /** `down`: made anew from what was written since; `loss`: as it was left. */
+  /** `code`: state unchanged; `down`: migrated down; `loss`: the old generation as it was left. */
   readonly how: 'code' | 'down' | 'loss'
 }
 
-/** Where a way back leads: null where there is none, or it is gone, or below a floor (S102). */
-export function wayBack(turn: Turn, reason: Reason, loss = false): WayBack | null {
-  const { pointer, barred, dead } = turn.state
+/** Null if there is no usable previous version, for example because of a floor (S102). */
+export function wayBack(step: Turn, reason: Reason, loss = false): WayBack | null {
+  const { pointer, barred, dead } = step.state
   const prev = pointer?.prev ?? null
   if (prev === null || dead.includes(prev.release)) return null
   if (barred.includes(prev.release) && !doesNotStayUp(reason)) return null
@@ -26,206 +27,206 @@ export function wayBack(turn: Turn, reason: Reason, loss = false): WayBack | nul
   return loss ? { pair, how: 'loss' } : null
 }
 
-/** The same for an op: what was started anew goes back to its own process, whatever was before. */
-export function wayOf(turn: Turn, op: Op, reason: Reason): WayBack | null {
+/** Like `findRollbackTarget`, except that a control restart returns to its old process. */
+export function wayOf(step: Turn, op: Op, reason: Reason): WayBack | null {
   const { from } = op
-  return from !== null && isAgain(op) ? { pair: from, how: 'code' } : wayBack(turn, reason, op.loss)
+  return from !== null && isAgain(op) ? { pair: from, how: 'code' } : wayBack(step, reason, op.loss)
 }
 
 /**
- * Edges 31, 32 and 35 to `back`, or to `stuck` where no way leads back. Permission is not judged:
- * the version one came from stays runnable after its signer is revoked (S97).
+ * Edges 31, 32 and 35 to `back`, or to `stuck` if there is no target. Signatures are not checked:
+ * the previous version stays runnable after its signer is revoked (S97).
  */
-export function takeBack(turn: Turn, edge: 31 | 32 | 35, reason: Reason): void {
-  const { op, pointer } = turn.state
-  assert(op !== null && pointer !== null, 'a take-back leaves something')
-  const blamed = edge === 31 && op.reason === 'baseline-bad' ? 'baseline-bad' : reason
-  const way = wayOf(turn, op, reason)
-  const slot = slotOf(turn, op)
-  turn.command({ tag: 'disarm' })
-  if (way === null) {
-    stuck(turn, edge, { ...op, reason: blamed })
-    // Nothing leads to the other one: it only stands in the way of what comes next.
-    if (slot === turn.state.live) turn.end(other(slot), true)
+export function takeBack(step: Turn, edge: 31 | 32 | 35, reason: Reason): void {
+  const { op, pointer } = step.state
+  assert(op !== null && pointer !== null, 'a rollback requires an op and a pointer')
+  const recordedReason = edge === 31 && op.reason === 'baseline-bad' ? 'baseline-bad' : reason
+  const destination = wayOf(step, op, reason)
+  const slot = outgoingSlot(step, op)
+  step.command({ tag: 'disarm' })
+  if (destination === null) {
+    markStuck(step, edge, { ...op, reason: recordedReason })
+    // The old process can no longer be used and would block the next upgrade.
+    if (slot === step.state.live) step.end(other(slot), true)
     return
   }
-  const next = way.how === 'down' ? null : target(turn, op, way.pair)
-  const from = way.pair
-  turn.set({ restartAt: null, gap: null, ...(isAgain(op) ? {} : { undo: null }) })
-  const goesBack = { state: 'back', from, reason: blamed, next, deadline: null } as const
-  turn.edge(edge, { ...op, ...goesBack })
-  if (next === null) empty(turn)
+  const next = destination.how === 'down' ? null : rollbackPointer(step, op, destination.pair)
+  const from = destination.pair
+  step.set({ restartAt: null, gap: null, ...(isAgain(op) ? {} : { undo: null }) })
+  const changes = { state: 'back', from, reason: recordedReason, next, deadline: null } as const
+  step.edge(edge, { ...op, ...changes })
+  if (next === null) empty(step)
   else {
-    leave(turn, slot)
-    turn.flip(next)
+    switchToOld(step, slot)
+    step.flip(next)
   }
 }
 
-/** The new version's place is taken at once where the old one is warm. */
-function leave(turn: Turn, slot: SlotName): void {
-  const { op } = turn.state
-  const old = turn.state.slots[other(slot)]
-  const isExclusive = (op?.handover ?? turn.state.handover) === 'exclusive'
+/** Moves traffic off the new version, immediately if the old one is on warm standby. */
+function switchToOld(step: Turn, slot: SlotName): void {
+  const { op } = step.state
+  const old = step.state.slots[other(slot)]
+  const isExclusive = (op?.handover ?? step.state.handover) === 'exclusive'
   if (old?.status === 'released') {
-    turn.set({ live: other(slot) })
-    // The old one may have its lock back when the new one is gone.
-    if (isExclusive && isUp(turn.state.slots[slot]?.status)) turn.end(slot, false)
-    else if (!isExclusive || turn.state.slots[slot]?.status !== 'ending') turn.resume(other(slot))
+    step.set({ live: other(slot) })
+    // The old process can reacquire the lock only after the new one has exited.
+    if (isExclusive && isUp(step.state.slots[slot]?.status)) step.end(slot, false)
+    else if (!isExclusive || step.state.slots[slot]?.status !== 'ending') step.resume(other(slot))
   } else if (old?.status === 'healthy' || old?.status === 'bad') {
-    // Warm: it serves before anything is written about it.
-    turn.set({ live: other(slot) })
-    turn.route(other(slot))
+    // Restore service first; the pointer is written afterwards.
+    step.set({ live: other(slot) })
+    step.route(other(slot))
   } else {
-    if (old !== null && old.status !== 'taking') turn.end(other(slot), false)
-    if (turn.state.slots[slot]?.status !== 'healthy') turn.route(null)
+    if (old !== null && old.status !== 'taking') step.end(other(slot), false)
+    if (step.state.slots[slot]?.status !== 'healthy') step.route(null)
   }
 }
 
-/** Before state is made for the old version nobody may write it. */
-export function empty(turn: Turn): void {
-  turn.route(null)
+/** Stops both processes, because the state must have no writer during a down migration. */
+export function empty(step: Turn): void {
+  step.route(null)
   for (const name of ['a', 'b'] as const) {
-    const slot = turn.state.slots[name]
-    if (slot?.status !== 'ending') turn.end(name, slot?.status === 'healthy')
+    const slot = step.state.slots[name]
+    if (slot?.status !== 'ending') step.end(name, slot?.status === 'healthy')
   }
-  goDown(turn)
+  migrateDownIfStopped(step)
 }
 
-/** Told once, when the last process is gone. */
-function goDown(turn: Turn): void {
-  const { op, pointer, slots } = turn.state
+/** Requests the down migration once the last process has exited. */
+function migrateDownIfStopped(step: Turn): void {
+  const { op, pointer, slots } = step.state
   if (op?.state !== 'back' || op.from === null || pointer === null) return
   if (slots.a !== null || slots.b !== null) return
   const from = { release: pointer.release, gen: pointer.gen }
-  turn.command({ tag: 'down', op: op.op, release: op.release, from, to: op.from })
+  step.command({ tag: 'down', op: op.op, release: op.release, from, to: op.from })
 }
 
-/** State for the old version is there; what was written since may stay behind only if it may. */
-export function backTo(turn: Turn, op: Op, gen: string): boolean {
-  const { pointer } = turn.state
+/** Points at the generation prepared for the old version, unless that is a forbidden data loss. */
+export function backTo(step: Turn, op: Op, gen: string): boolean {
+  const { pointer } = step.state
   if (op.from === null || pointer === null || pointer.release === op.from.release) return false
   const mayLose = op.loss || pointer.phase === 'trial'
-  if (gen === op.from.gen && !mayLose) return downFailed(turn, op)
+  if (gen === op.from.gen && !mayLose) return downFailed(step, op)
   const from = { release: op.from.release, gen }
-  const next = target(turn, op, from)
-  turn.edge(edgeOf(op), { ...op, from, next })
-  turn.flip(next)
+  const next = rollbackPointer(step, op, from)
+  step.edge(rollbackEdge(op), { ...op, from, next })
+  step.flip(next)
   return true
 }
 
-/** No state could be made: an operator who accepted the loss goes back, others stay. */
-export function downFailed(turn: Turn, op: Op): boolean {
-  const { pointer } = turn.state
+/** After a failed down migration, rolls back only if the operator accepted data loss. */
+export function downFailed(step: Turn, op: Op): boolean {
+  const { pointer } = step.state
   if (op.from === null || pointer === null || op.next !== null) return false
   if (pointer.release === op.from.release) return false
-  if (op.loss) return backTo(turn, op, op.from.gen)
-  stuck(turn, 34, op)
+  if (op.loss) return backTo(step, op, op.from.gen)
+  markStuck(step, 34, op)
   return true
 }
 
-/** A process while a take-back is under way; `before`: how it stood until now. */
-export function slotGoingBack(turn: Turn, before: Slot, name: SlotName, event: SlotEvent): void {
-  const { op, pointer } = turn.state
-  assert(op?.state === 'back', 'a take-back is under way')
+/** Handles a process event during a rollback. `before` is the slot before the event. */
+export function slotGoingBack(step: Turn, before: Slot, name: SlotName, event: SlotEvent): void {
+  const { op, pointer } = step.state
+  assert(op?.state === 'back', 'expected a rollback in progress')
   if (op.next === null && pointer?.release !== op.from?.release) {
-    if (turn.state.slots[name]?.status === 'down') turn.slot(name, null)
-    goDown(turn)
+    if (step.state.slots[name]?.status === 'down') step.slot(name, null)
+    migrateDownIfStopped(step)
     return
   }
   const isOld = op.slot === null ? before.release === op.from?.release : name !== op.slot
   const isCold = op.next === null && before.status === 'starting'
   const fails = event.tag === 'exited' || event.tag.startsWith('start-') // never served
-  if (isOld && isCold && (fails || event.tag === 'unhealthy')) oldDoesNotServe(turn)
-  else if (isOld && event.tag === 'takeover-timeout') turn.end(name, false)
-  else proceedBack(turn)
+  if (isOld && isCold && (fails || event.tag === 'unhealthy')) onOldVersionFailed(step)
+  else if (isOld && event.tag === 'takeover-timeout') step.end(name, false)
+  else proceedBack(step)
 }
 
-/** Goes on with a take-back whose pointer is durable; every slot event comes here again. */
-export function proceedBack(turn: Turn): void {
-  const { op, pointer } = turn.state
-  assert(op?.state === 'back' && op.from !== null, 'a take-back knows its goal')
+/** Continues a rollback whose pointer is on disk. Called again after each process event. */
+export function proceedBack(step: Turn): void {
+  const { op, pointer } = step.state
+  assert(op?.state === 'back' && op.from !== null, 'expected a rollback with a target')
   if (op.next !== null || pointer?.release !== op.from.release) return
-  const slot = slotOf(turn, op)
-  const old = turn.state.slots[other(slot)]
-  const mine = turn.state.slots[slot]
+  const slot = outgoingSlot(step, op)
+  const old = step.state.slots[other(slot)]
+  const outgoing = step.state.slots[slot]
   if (old !== null && old.release !== op.from.release) return
-  const isExclusive = (op.handover ?? turn.state.handover) === 'exclusive'
-  if (old?.status === 'healthy') takenBack(turn, other(slot))
+  const isExclusive = (op.handover ?? step.state.handover) === 'exclusive'
+  if (old?.status === 'healthy') takenBack(step, other(slot))
   else if (old === null || old.status === 'down' || old.status === 'released') {
-    if (isExclusive && mine !== null && mine.status !== 'down') {
-      turn.route(null)
-      if (mine.status !== 'ending') turn.end(slot, mine.status === 'healthy')
-    } else if (old?.status === 'released') turn.resume(other(slot))
-    else turn.start(other(slot), op.from, { restart: true })
+    if (isExclusive && outgoing !== null && outgoing.status !== 'down') {
+      step.route(null)
+      if (outgoing.status !== 'ending') step.end(slot, outgoing.status === 'healthy')
+    } else if (old?.status === 'released') step.resume(other(slot))
+    else step.start(other(slot), op.from, { restart: true })
   }
 }
 
-/** Edge 34: the old version does not serve either. */
-function oldDoesNotServe(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'back', 'only a take-back can fail')
-  const slot = slotOf(turn, op)
+/** Edge 34: the old version fails to start as well. */
+function onOldVersionFailed(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'back', 'expected a rollback in progress')
+  const slot = outgoingSlot(step, op)
   if (isAgain(op)) {
-    // It is what ran before: no operator is needed, it is kept alive like any app.
-    takenBack(turn, other(slot))
-    turn.route(null)
-    turn.set({ restartAt: turn.nowMs })
+    // The release did not change, so ordinary restart supervision applies.
+    takenBack(step, other(slot))
+    step.route(null)
+    step.set({ restartAt: step.nowMs })
     return
   }
-  stuck(turn, 34, op)
-  turn.set({ live: other(slot) })
-  turn.end(slot, false)
+  markStuck(step, 34, op)
+  step.set({ live: other(slot) })
+  step.end(slot, false)
 }
 
-/** Edge 33: the old version serves; what it came back from is quarantined. */
-export function takenBack(turn: Turn, slot: SlotName): void {
-  const { op } = turn.state
-  assert(op !== null, 'a take-back ends')
+/** Edge 33: the old version is serving; quarantines the release that was rolled back. */
+export function takenBack(step: Turn, slot: SlotName): void {
+  const { op } = step.state
+  assert(op !== null, 'finishing a rollback requires an op')
   const reason = op.reason ?? 'operator'
-  const theirs = turn.state.slots[other(slot)]
-  turn.set({ live: slot, ...(isAgain(op) ? {} : { undo: null }) })
-  turn.route(slot)
-  turn.edge(33, null)
-  turn.command({ tag: 'keep', slot, restart: true })
-  turn.end(other(slot), theirs?.status === 'healthy')
-  if (!isAgain(op)) turn.quarantine(op.release, reason)
-  turn.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
+  const outgoing = step.state.slots[other(slot)]
+  step.set({ live: slot, ...(isAgain(op) ? {} : { undo: null }) })
+  step.route(slot)
+  step.edge(33, null)
+  step.command({ tag: 'keep', slot, restart: true })
+  step.end(other(slot), outgoing?.status === 'healthy')
+  if (!isAgain(op)) step.quarantine(op.release, reason)
+  step.report(op, isUndo(reason) ? 'undone' : 'failed', reason)
 }
 
-/** It stays as it is, as well as it can, and an operator is told. */
-function stuck(turn: Turn, edge: 31 | 32 | 34 | 35, op: Op): void {
-  const { dead, barred, pointer } = turn.state
-  turn.edge(edge, { ...op, state: 'stuck', next: null, deadline: null })
+/** Gives up the rollback, keeps the app running if possible, and alerts the operator. */
+function markStuck(step: Turn, edge: 31 | 32 | 34 | 35, op: Op): void {
+  const { dead, barred, pointer } = step.state
+  step.edge(edge, { ...op, state: 'stuck', next: null, deadline: null })
   const prev = pointer?.prev?.release ?? ''
   const isClosed = dead.includes(prev) || barred.includes(prev)
-  turn.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
-  turn.report(op, 'failed', op.reason)
-  const { slots, live } = turn.state
+  step.command({ tag: 'alarm', what: isClosed ? 'kept' : 'stuck', release: op.release })
+  step.report(op, 'failed', op.reason)
+  const { slots, live } = step.state
   const status = slots[live]?.status
   if (pointer !== null && (status === 'down' || status === undefined)) {
-    turn.set({ restartAt: turn.nowMs })
-  } else turn.command({ tag: 'keep', slot: live, restart: true })
+    step.set({ restartAt: step.nowMs })
+  } else step.command({ tag: 'keep', slot: live, restart: true })
 }
 
-/** Slot of the release that is being left. */
-function slotOf(turn: Turn, op: Op): SlotName {
-  const { slots, live } = turn.state
+/** The slot of the release being rolled back. */
+function outgoingSlot(step: Turn, op: Op): SlotName {
+  const { slots, live } = step.state
   if (op.slot !== null) return op.slot
   if (slots.a?.release === op.release) return 'a'
   if (slots.b?.release === op.release) return 'b'
-  const goal = op.from?.release
-  if (goal !== undefined && slots.a?.release === goal) return 'b'
-  if (goal !== undefined && slots.b?.release === goal) return 'a'
+  const targetRelease = op.from?.release
+  if (targetRelease !== undefined && slots.a?.release === targetRelease) return 'b'
+  if (targetRelease !== undefined && slots.b?.release === targetRelease) return 'a'
   return live
 }
 
-function target(turn: Turn, op: Op, pair: Pair): Pointer {
-  if (isAgain(op)) return sameAgain(turn, op)
-  const seq = nextSeq(turn.state)
+function rollbackPointer(step: Turn, op: Op, pair: Pair): Pointer {
+  if (isAgain(op)) return sameAgain(step, op)
+  const seq = nextSeq(step.state)
   return { v: 1, seq, op: op.op, ...pair, phase: 'committed', prev: null }
 }
 
-function edgeOf(op: Op): 31 | 32 {
+function rollbackEdge(op: Op): 31 | 32 {
   return op.reason !== null && isUndo(op.reason) ? 32 : 31
 }
 

@@ -2,7 +2,7 @@ import { unreachable } from '../../base/assert.ts'
 import type { SlotEvent } from '../events.ts'
 import type { Reason } from '../reasons.ts'
 
-/** Why an event of a new version's process ends its hand-over or its trial; null: it does not. */
+/** Maps an event of the new process to a failure reason; null if it is not a failure. */
 export function failureOf(event: SlotEvent): Reason | null {
   switch (event.tag) {
     case 'exited':
@@ -20,7 +20,7 @@ export function failureOf(event: SlotEvent): Reason | null {
     case 'over-limit':
       return 'over-limit'
     case 'starved':
-      // S75: another one's hunger is no fault of the release.
+      // Memory pressure from other processes is not the release's fault (S75).
       return 'neighbour'
     case 'start-failed':
       return event.reason

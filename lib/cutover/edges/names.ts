@@ -1,7 +1,7 @@
 /**
- * The edges of the upgrade machine by number, as the journal writes them. Of the missing ones 5 and
- * 23 are building, which belongs to fetching here; 19 and 37 are no edges of an upgrade: a restart
- * leaves no line, and the end of a quarantine has a line of its own.
+ * The state machine's edges, by the numbers stored in the journal. Unused numbers: 5 and 23
+ * (building is part of fetching), 19 (a restart after an exit is not journaled) and 37 (lifting a
+ * quarantine has its own line type).
  */
 export const EDGES = {
   0: 'recovered',

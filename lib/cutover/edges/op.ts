@@ -1,20 +1,21 @@
+/** Defaults and predicates for an op, which is one upgrade attempt. */
 import { OP_STATES } from '../../records/journal-line.ts'
 import { plainPlan, type Op, type OpState } from '../state.ts'
 
-/** Starts that killed the whole machine, after which a release is given up. */
+/** A release is abandoned after this many rehearsals during which the host went down. */
 export const rehearsalsMax = 3
 
-/** It brings no other release: what runs is started anew, as if it did (docs/node.md). */
+/** Whether the op restarts the running release instead of installing another. */
 export function isAgain({ release, from }: Pick<Op, 'release' | 'from'>): boolean {
   return from !== null && from.release === release
 }
 
-/** Whether `state` lies before `limit` on the way forward. */
+/** Whether `state` precedes `limit` in an upgrade. */
 export function isBefore(state: OpState, limit: OpState): boolean {
   return OP_STATES.indexOf(state) < OP_STATES.indexOf(limit)
 }
 
-/** What an op is before anything is known of it. */
+/** Initial values of a new op. */
 export const blankOp: Omit<Op, 'op' | 'release' | 'from'> = {
   ...plainPlan,
   state: 'admitted',

@@ -5,33 +5,33 @@ import { commit, warmOver } from './trial.ts'
 import { isUp, type Turn } from './turn.ts'
 
 /**
- * What may not run because of an era. The app of the pointer finishes what it has begun and ends;
- * it starts again as soon as it may. A hand-over comes to its own end first: false until then. A
- * trial of such a release is over: who came this far is well, and has nothing to go back to.
+ * Sets the releases that an active era forbids. If the installed release is among them, its app is
+ * drained and stays stopped until it is allowed again. Returns false while a handover must finish
+ * first. A healthy trial of such a release is committed, since it has nothing to roll back to.
  */
-export function park(turn: Turn, releases: readonly ReleaseName[]): boolean {
-  const before = turn.state.op
-  if (before !== null && releases.includes(before.release)) dropRestart(turn)
-  const { op, pointer, live, slots, parked } = turn.state
+export function park(step: Turn, releases: readonly ReleaseName[]): boolean {
+  const before = step.state.op
+  if (before !== null && releases.includes(before.release)) dropRestart(step)
+  const { op, pointer, live, slots, parked } = step.state
   if (op?.state === 'cutover' || op?.state === 'back' || op?.state === 'committed') return false
-  const isOut = pointer !== null && releases.includes(pointer.release)
-  if (isOut && op?.state === 'trial') {
+  const isForbidden = pointer !== null && releases.includes(pointer.release)
+  if (isForbidden && op?.state === 'trial') {
     if (slots[live]?.status !== 'healthy' || op.next !== null) return false
-    if (op.warm) warmOver(turn)
-    commit(turn, 17)
+    if (op.warm) warmOver(step)
+    commit(step, 17)
     return true
   }
   const status = slots[live]?.status
   const isSame = releases.join() === parked.join()
-  if (isSame && !(isOut && isUp(status))) return op !== before
-  turn.set({ parked: releases })
-  if (!isOut) {
-    const mayAgain = pointer !== null && parked.includes(pointer.release)
-    if (mayAgain && op?.state !== 'trial') serveAgain(turn)
+  if (isSame && !(isForbidden && isUp(status))) return op !== before
+  step.set({ parked: releases })
+  if (!isForbidden) {
+    const wasParked = pointer !== null && parked.includes(pointer.release)
+    if (wasParked && op?.state !== 'trial') serveAgain(step)
   } else if (isUp(status)) {
-    turn.command({ tag: 'keep', slot: live, restart: false })
-    turn.end(live, true)
-  } else turn.slot(live, null)
-  turn.set({ restartAt: isOut ? null : turn.state.restartAt })
+    step.command({ tag: 'keep', slot: live, restart: false })
+    step.end(live, true)
+  } else step.slot(live, null)
+  step.set({ restartAt: isForbidden ? null : step.state.restartAt })
   return true
 }

@@ -1,3 +1,4 @@
+/** Transitions of the rehearsal before a handover: snapshot, test migration and shadow run. */
 import { HOUR, MINUTE } from '../../base/units.ts'
 import type { ReleaseName } from '../../records/pointer.ts'
 import type { Event } from '../events.ts'
@@ -7,229 +8,230 @@ import { bothSpeak, cutOver } from './handover.ts'
 import { isAgain } from './op.ts'
 import { other, type Turn } from './turn.ts'
 
-/** Until a blocked release is looked at again: by then the machine may be able to. */
+/** Delay before a blocked release is retried. */
 const blockedMs = HOUR
 
-/** After a hook asked for another try; then this machine is to blame (S89). */
+/** Delays for a hook that asks to be retried. After the last, the host is blamed (S89). */
 const hookRetriesMs = [MINUTE, 5 * MINUTE, 15 * MINUTE]
 
-/** Edge 7. Enrolment, if any, is the caller's and comes before this. */
-export function go(turn: Turn, release: ReleaseName, what: 'go' | 'shadow'): boolean {
-  const { op, held, fault, slots, live, pointer } = turn.state
+/** Edge 7: the node's turn begins. The caller must enrol first, if required. */
+export function go(step: Turn, release: ReleaseName, kind: 'go' | 'shadow'): boolean {
+  const { op, held, fault, slots, live, pointer } = step.state
   if (op === null || op.release !== release || op.state !== 'waiting') return false
   if (op.turn !== 'no' || held || fault !== null || op.deadline !== null) return false
-  // R9 and tableflip's lesson: no second upgrade while an old process still drains.
+  // As in tableflip, never start an upgrade while an old process is still draining.
   const free = pointer === null ? slots[live] === null : slots[other(live)] === null
-  if (!free && what === 'go') return false
+  if (!free && kind === 'go') return false
   const rehearsals = op.rehearsals + 1
-  turn.edge(7, { ...op, turn: what, rehearsals, reason: null, verdicts: null })
-  turn.command({ tag: 'confirm', op: op.op, release })
+  step.edge(7, { ...op, turn: kind, rehearsals, reason: null, verdicts: null })
+  step.command({ tag: 'confirm', op: op.op, release })
   return true
 }
 
-/** The guards hold: the rehearsal, or behind it, or without one, the hand-over. */
+/** The guards passed: starts the rehearsal, or the handover if none remains to be done. */
 export function confirmed(
-  turn: Turn,
-  { op: number, mayPause = false, alone = false }: Extract<Event, { tag: 'confirmed' }>
+  step: Turn,
+  { op: opNumber, mayPause = false, alone = false }: Extract<Event, { tag: 'confirmed' }>
 ): boolean {
-  const found = mine(turn, number, ['waiting', 'checked'])
-  if (found === null || found.turn === 'no' || turn.state.held) return false
+  const found = matchingOp(step, opNumber, ['waiting', 'checked'])
+  if (found === null || found.turn === 'no' || step.state.held) return false
   const op = mayPause ? { ...found, maxPauseMs: null } : found
   if (op.state === 'checked') {
     if (op.turn !== 'go') return false
-    if (!isTooLong(op)) return cutOver(turn, op, alone)
-    block(turn, op, 'pause')
+    if (!exceedsMaxPause(op)) return cutOver(step, op, alone)
+    block(step, op, 'pause')
     return true
   }
   if (needsRehearsal(op)) {
-    turn.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
+    step.command({ tag: 'snapshot', op: op.op, release: op.release, from: op.from })
     return true
   }
-  if (op.turn === 'go') return cutOver(turn, op, alone)
-  passAll(turn, { shadow: 'off', phoneHome: 'off' })
+  if (op.turn === 'go') return cutOver(step, op, alone)
+  finishRehearsal(step, { shadow: 'off', phoneHome: 'off' })
   return true
 }
 
-/** Edges 8 and 9, or on through all of them where this machine cannot copy and need not. */
-export function snapped(turn: Turn, number: number): boolean {
-  const op = mine(turn, number, ['waiting'])
+/** Edge 8: the snapshot is ready to be migrated. */
+export function snapped(step: Turn, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['waiting'])
   if (op === null || op.turn === 'no') return false
-  turn.edge(8, { ...op, state: 'snapshot' })
-  turn.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
+  step.edge(8, { ...op, state: 'snapshot' })
+  step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
   return true
 }
 
-export function rehearsed(turn: Turn, number: number, tookMs = 0): boolean {
-  const op = mine(turn, number, ['snapshot'])
+export function rehearsed(step: Turn, opNumber: number, tookMs = 0): boolean {
+  const op = matchingOp(step, opNumber, ['snapshot'])
   if (op === null) return false
   const pauseMs = op.transition ? tookMs : 0
-  turn.edge(9, { ...op, state: 'migrated', deadline: null, pauseMs })
+  step.edge(9, { ...op, state: 'migrated', deadline: null, pauseMs })
   const { release, from, shadow, phoneHome } = op
-  if (shadow === 'off' && phoneHome === 'off') passAll(turn, { shadow, phoneHome })
-  else turn.command({ tag: 'shadow', op: op.op, release, from, shadow, phoneHome })
+  if (shadow === 'off' && phoneHome === 'off') finishRehearsal(step, { shadow, phoneHome })
+  else step.command({ tag: 'shadow', op: op.op, release, from, shadow, phoneHome })
   return true
 }
 
-/** Unavailable is never a pass: whoever insists is blocked (27), others go on and say so. */
-export function unavailable(turn: Turn, number: number, what: 'snapshot' | 'rehearse'): boolean {
-  const op = mine(turn, number, [what === 'snapshot' ? 'waiting' : 'snapshot'])
+/**
+ * A check could not run. Blocks (edge 27) if it is required; otherwise records that and continues.
+ */
+export function unavailable(step: Turn, opNumber: number, kind: 'snapshot' | 'rehearse'): boolean {
+  const op = matchingOp(step, opNumber, [kind === 'snapshot' ? 'waiting' : 'snapshot'])
   if (op === null || op.turn === 'no') return false
   const verdicts = {
     shadow: op.shadow === 'off' ? 'off' : 'unavailable',
     phoneHome: op.phoneHome === 'off' ? 'off' : 'unavailable'
   } as const
   const isRequired = op.shadow === 'require' || op.phoneHome === 'require'
-  // What cannot be migrated on a copy cannot be migrated at all.
-  if (isRequired || (what === 'rehearse' && op.transition)) {
-    block(turn, { ...op, verdicts }, 'unavailable')
-  } else if (what === 'rehearse') rehearsed(turn, number)
-  else passAll(turn, verdicts)
+  // Never migrate live state without a successful test on a copy.
+  if (isRequired || (kind === 'rehearse' && op.transition)) {
+    block(step, { ...op, verdicts }, 'unavailable')
+  } else if (kind === 'rehearse') rehearsed(step, opNumber)
+  else finishRehearsal(step, verdicts)
   return true
 }
 
-/** A hook wants another try: the rehearsal stays where it is, three times. */
-export function retryLater(turn: Turn, number: number): boolean {
-  const op = mine(turn, number, ['snapshot'])
+/** Schedules the retry that a hook requested, at most three times. */
+export function retryLater(step: Turn, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['snapshot'])
   if (op === null) return false
   const delayMs = hookRetriesMs[op.tries]
-  if (delayMs === undefined) return failedCheck(turn, op, 'hook-retries')
-  turn.edge(8, { ...op, tries: op.tries + 1, deadline: turn.nowMs + delayMs })
+  if (delayMs === undefined) return failedCheck(step, op, 'hook-retries')
+  step.edge(8, { ...op, tries: op.tries + 1, deadline: step.nowMs + delayMs })
   return true
 }
 
-/** Edge 10. */
-export function shadowReady(turn: Turn, number: number): boolean {
-  const op = mine(turn, number, ['migrated'])
+/** Edge 10: the shadow has started. */
+export function shadowReady(step: Turn, opNumber: number): boolean {
+  const op = matchingOp(step, opNumber, ['migrated'])
   if (op === null) return false
-  turn.edge(10, { ...op, state: 'shadow' })
+  step.edge(10, { ...op, state: 'shadow' })
   return true
 }
 
-/** Edge 11, or 27 where a check that is required could not be made. */
+/** Edge 11, or 27 if a required check did not pass. */
 export function shadowed(
-  turn: Turn,
-  { op: number, readyMs = 0, shadow, phoneHome }: Extract<Event, { tag: 'shadowed' }>
+  step: Turn,
+  { op: opNumber, readyMs = 0, shadow, phoneHome }: Extract<Event, { tag: 'shadowed' }>
 ): boolean {
-  const op = mine(turn, number, ['migrated', 'shadow'])
+  const op = matchingOp(step, opNumber, ['migrated', 'shadow'])
   if (op === null) return false
   const verdicts: Verdicts = { shadow, phoneHome }
-  // One that loads behind the lock of the old version keeps nobody waiting.
+  // Loading while the old version still serves adds no downtime.
   const isLoaded = bothSpeak(op) && !op.transition
-  turn.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
-  const lacks = (['shadow', 'phoneHome'] as const).some(
-    (look) => op[look] === 'require' && verdicts[look] !== 'pass'
+  step.set({ op: { ...op, pauseMs: op.pauseMs + (isLoaded ? 0 : readyMs) } })
+  const isMissingCheck = (['shadow', 'phoneHome'] as const).some(
+    (check) => op[check] === 'require' && verdicts[check] !== 'pass'
   )
-  if (lacks) block(turn, { ...op, verdicts }, 'unavailable')
-  else passAll(turn, verdicts)
+  if (isMissingCheck) block(step, { ...op, verdicts }, 'unavailable')
+  else finishRehearsal(step, verdicts)
   return true
 }
 
-/** Edge 28. In a turn that is a shadow's only, nobody was treated. */
-export function failedCheck(turn: Turn, op: Op, reason: Reason): boolean {
+/** Edge 28: a rehearsal check failed. */
+export function failedCheck(step: Turn, op: Op, reason: Reason): boolean {
   const inShadow = op.state === 'migrated' || op.state === 'shadow'
   const phoned = reason === 'phone-home'
   const verdicts = inShadow
     ? ({ shadow: phoned ? 'pass' : 'fail', phoneHome: phoned ? 'fail' : 'unavailable' } as const)
     : null
-  turn.set({ op: { ...op, verdicts } })
-  turn.drop(28, reason)
+  step.set({ op: { ...op, verdicts } })
+  step.drop(28, reason)
   return true
 }
 
-/** Edge 26: the enrolment stands, the rehearsal is made again on fresh state. */
-export function withhold(turn: Turn, release: ReleaseName | null): boolean {
-  const { op } = turn.state
+/** Edge 26: returns to waiting. The enrolment stays; the rehearsal is repeated on fresh state. */
+export function withhold(step: Turn, release: ReleaseName | null): boolean {
+  const { op } = step.state
   if (op === null || (release !== null && op.release !== release)) return false
   if (!isOnItsWay(op)) return false
   if (isAgain(op)) {
-    turn.drop(26, 'held')
+    step.drop(26, 'held')
     return true
   }
-  turn.edge(26, waitingAgain(op))
-  endShadow(turn, op)
+  step.edge(26, resetToWaiting(op))
+  endShadow(step, op)
   return true
 }
 
-/** Whether an op has its turn and has not begun its hand-over. */
-export function isOnItsWay({ state, turn }: Op): boolean {
+/** Whether the op's turn has begun but its handover has not. */
+export function isOnItsWay({ state, turn: rolloutTurn }: Op): boolean {
   const states: readonly OpState[] = ['waiting', 'snapshot', 'migrated', 'shadow', 'checked']
-  return turn !== 'no' && states.includes(state)
+  return rolloutTurn !== 'no' && states.includes(state)
 }
 
-/** A hook's other try, or the end of a block, is due. */
-export function rehearsalDue(turn: Turn, op: Op): void {
-  turn.set({ op: { ...op, deadline: null } })
+/** Handles the deadline of a hook retry or of a block. */
+export function rehearsalDue(step: Turn, op: Op): void {
+  step.set({ op: { ...op, deadline: null } })
   if (op.state !== 'snapshot') return
-  turn.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
+  step.command({ tag: 'rehearse', op: op.op, release: op.release, from: op.from })
 }
 
-/** The op as it waits for another turn; an attempt that ended in order is none against it. */
-function waitingAgain(op: Op): Op {
+/** Resets the op to wait for another turn. A clean stop does not count towards `rehearsalsMax`. */
+function resetToWaiting(op: Op): Op {
   const rehearsals = Math.max(0, op.rehearsals - 1)
   return { ...op, state: 'waiting', turn: 'no', rehearsals, deadline: null }
 }
 
-/** Whether anything is looked at before the hand-over. */
 function needsRehearsal({ transition, shadow, phoneHome }: Op): boolean {
   return transition || shadow !== 'off' || phoneHome !== 'off'
 }
 
-/** Through the edges that are left to 11, and from there to the turn that was given. */
-function passAll(turn: Turn, verdicts: Verdicts): void {
-  const steps = { waiting: 8, snapshot: 9, migrated: 10, shadow: 11 } as const
+/** Takes the remaining edges up to 11, then continues to the handover or back to waiting. */
+function finishRehearsal(step: Turn, verdicts: Verdicts): void {
+  const edges = { waiting: 8, snapshot: 9, migrated: 10, shadow: 11 } as const
   const states = { 8: 'snapshot', 9: 'migrated', 10: 'shadow', 11: 'checked' } as const
-  for (let { op } = turn.state; op !== null && op.state !== 'checked'; op = turn.state.op) {
+  for (let { op } = step.state; op !== null && op.state !== 'checked'; op = step.state.op) {
     const { state } = op
     if (state !== 'waiting' && state !== 'snapshot' && state !== 'migrated' && state !== 'shadow') {
       return
     }
-    const edge = steps[state]
-    turn.edge(edge, { ...op, state: states[edge], verdicts: edge === 11 ? verdicts : null })
+    const edge = edges[state]
+    step.edge(edge, { ...op, state: states[edge], verdicts: edge === 11 ? verdicts : null })
   }
-  const { op } = turn.state
+  const { op } = step.state
   if (op === null) return
-  endShadow(turn, op)
+  endShadow(step, op)
   if (op.turn === 'go') {
-    turn.command({ tag: 'confirm', op: op.op, release: op.release })
+    step.command({ tag: 'confirm', op: op.op, release: op.release })
     return
   }
-  // 12: the shadow was all it had its turn for.
-  turn.edge(12, waitingAgain(op))
-  turn.report(op, 'shadowed', null)
+  // The turn was for a shadow run only.
+  step.edge(12, resetToWaiting(op))
+  step.report(op, 'shadowed', null)
 }
 
-/** What the rehearsal took, and half of it again: then it is likely to keep its word. */
-function isTooLong({ from, handover, maxPauseMs, pauseMs }: Op): boolean {
+/** Whether the measured downtime, plus a 50% margin, exceeds the release's limit. */
+function exceedsMaxPause({ from, handover, maxPauseMs, pauseMs }: Op): boolean {
   const isPause = from !== null && handover === 'exclusive'
   return isPause && maxPauseMs !== null && pauseMs * 1.5 > maxPauseMs
 }
 
-/** An operator lets it pause for as long as it takes: it need not wait out its hour. */
-export function unblock(turn: Turn, release: ReleaseName): boolean {
-  const { op } = turn.state
+/** Lifts a downtime block immediately, because the operator accepted the pause. */
+export function unblock(step: Turn, release: ReleaseName): boolean {
+  const { op } = step.state
   if (op?.release !== release || op.state !== 'waiting' || op.reason !== 'pause') return false
-  turn.set({ op: { ...op, deadline: null, reason: null } })
+  step.set({ op: { ...op, deadline: null, reason: null } })
   return true
 }
 
-/** Edge 27: no vote; it is looked at again in an hour or after the next start. */
-function block(turn: Turn, op: Op, reason: 'unavailable' | 'pause'): void {
+/** Edge 27: retries in an hour or at the next start. Does not count against the release. */
+function block(step: Turn, op: Op, reason: 'unavailable' | 'pause'): void {
   if (isAgain(op)) {
-    turn.drop(27, 'unavailable')
+    step.drop(27, 'unavailable')
     return
   }
-  const deadline = turn.nowMs + blockedMs
-  const blocked: Op = { ...waitingAgain(op), deadline, reason }
-  turn.edge(27, blocked)
-  endShadow(turn, op)
-  turn.report(blocked, 'blocked', null)
+  const deadline = step.nowMs + blockedMs
+  const blocked: Op = { ...resetToWaiting(op), deadline, reason }
+  step.edge(27, blocked)
+  endShadow(step, op)
+  step.report(blocked, 'blocked', null)
 }
 
-function endShadow(turn: Turn, op: Op): void {
-  if (needsRehearsal(op)) turn.command({ tag: 'end-shadow', op: op.op })
+function endShadow(step: Turn, op: Op): void {
+  if (needsRehearsal(op)) step.command({ tag: 'end-shadow', op: op.op })
 }
 
-function mine(turn: Turn, number: number, states: readonly OpState[]): Op | null {
-  const { op } = turn.state
-  return op !== null && op.op === number && states.includes(op.state) ? op : null
+function matchingOp(step: Turn, opNumber: number, states: readonly OpState[]): Op | null {
+  const { op } = step.state
+  return op !== null && op.op === opNumber && states.includes(op.state) ? op : null
 }

@@ -3,31 +3,31 @@ import { previousStaysMs } from '../quarantine.ts'
 import type { Op, State } from '../state.ts'
 
 /**
- * A clock that was ahead and is set right leaves times behind that nothing would reach for years:
- * each is brought as near as it could be if it were set now. Null: all lie within their bounds.
+ * Clamps each deadline to the latest value it could have if set now. Without this, correcting a
+ * fast clock could leave deadlines years away. Returns null if none needs clamping.
  */
 export function rewound(state: State, nowMs: number): State | null {
   const { op, gap, undo, restartAt, gcAt, quarantine } = state
-  let isFar = false
-  const near = (ms: number | null, mostMs: number): number | null => {
-    if (ms === null || ms <= nowMs + mostMs) return ms
-    isFar = true
-    return nowMs + mostMs
+  let isClamped = false
+  const clamp = (ms: number | null, maxMs: number): number | null => {
+    if (ms === null || ms <= nowMs + maxMs) return ms
+    isClamped = true
+    return nowMs + maxMs
   }
   const after: State = {
     ...state,
-    op: op === null ? null : { ...op, deadline: near(op.deadline, longestMs(op)) },
-    gap: gap === null ? null : { endMs: near(gap.endMs, op?.maxPauseMs ?? 0) },
-    undo: undo === null ? null : { ...undo, atMs: near(undo.atMs, DAY) },
-    restartAt: near(restartAt, MINUTE),
-    gcAt: near(gcAt, previousStaysMs),
-    quarantine: quarantine.map((one) => ({ ...one, nextMs: near(one.nextMs, DAY) }))
+    op: op === null ? null : { ...op, deadline: clamp(op.deadline, maxWaitMs(op)) },
+    gap: gap === null ? null : { endMs: clamp(gap.endMs, op?.maxPauseMs ?? 0) },
+    undo: undo === null ? null : { ...undo, atMs: clamp(undo.atMs, DAY) },
+    restartAt: clamp(restartAt, MINUTE),
+    gcAt: clamp(gcAt, previousStaysMs),
+    quarantine: quarantine.map((entry) => ({ ...entry, nextMs: clamp(entry.nextMs, DAY) }))
   }
-  return isFar ? after : null
+  return isClamped ? after : null
 }
 
-/** For how long an op can wait in its state at most. */
-function longestMs({ state, warm, warmMs, observeMs }: Op): number {
+/** The longest an op can wait in its current state. */
+function maxWaitMs({ state, warm, warmMs, observeMs }: Op): number {
   if (state !== 'trial') return 6 * HOUR
   return (warm ? warmMs : warmMs + observeMs) + SECOND
 }

@@ -8,49 +8,49 @@ import { toldGoesBack } from './told.ts'
 import { newOneServes, oldOneIsWarm } from './trial.ts'
 import type { Turn } from './turn.ts'
 
-/** What a process did, for the op under way or for what simply runs. */
-export function slotEvent(turn: Turn, name: SlotName, event: SlotEvent): boolean {
-  const before = turn.state.slots[name]
+/** Updates a slot from a process event and dispatches the event by the state of the current op. */
+export function slotEvent(step: Turn, name: SlotName, event: SlotEvent): boolean {
+  const before = step.state.slots[name]
   if (before === null) return false
-  const gone = event.tag === 'ended' || event.tag === 'exited'
-  // What we are ending no longer says anything about its release, but that it is gone.
-  if (before.status === 'ending' && !gone) return true
-  turn.slot(name, slotAfter(before, event, turn.nowMs))
-  const { op, live } = turn.state
+  const hasExited = event.tag === 'ended' || event.tag === 'exited'
+  // For a process being stopped, only its exit matters.
+  if (before.status === 'ending' && !hasExited) return true
+  step.slot(name, updatedSlot(before, event, step.nowMs))
+  const { op, live } = step.state
   if (op?.state === 'cutover' || op?.state === 'trial') {
-    const isNew = before.release === op.release && newSlot(turn, op) === name
-    if (op.state === 'cutover') (isNew ? newOneLoads : oldOneLeaves)(turn, op, event)
-    else (isNew ? newOneServes : oldOneIsWarm)(turn, op, event)
-  } else if (op?.state === 'back' && !op.restarts) toldGoesBack(turn, event)
-  else if (op?.state === 'back') slotGoingBack(turn, before, name, event)
+    const isNew = before.release === op.release && newSlot(step, op) === name
+    if (op.state === 'cutover') (isNew ? newOneLoads : oldOneLeaves)(step, op, event)
+    else (isNew ? newOneServes : oldOneIsWarm)(step, op, event)
+  } else if (op?.state === 'back' && !op.restarts) toldGoesBack(step, event)
+  else if (op?.state === 'back') slotGoingBack(step, before, name, event)
   else if (name !== live) {
-    if (turn.state.slots[name]?.status === 'down') turn.slot(name, null)
-    // The one that serves may have its lock back.
-    if (turn.state.slots[name] === null && isGivenUp(turn)) serveAgain(turn)
+    if (step.state.slots[name]?.status === 'down') step.slot(name, null)
+    // The live process can now reacquire its lock.
+    if (step.state.slots[name] === null && isLiveReleased(step)) serveAgain(step)
   } else if (op?.state === 'stuck' && isServing(event)) {
-    turn.route(name)
-    if (before.release === op.from?.release) takenBack(turn, name)
-  } else servingSlotEvent(turn, name, event)
+    step.route(name)
+    if (before.release === op.from?.release) takenBack(step, name)
+  } else superviseLiveSlot(step, name, event)
   return true
 }
 
-/** Nothing is being handed over: keep what the pointer names alive (edge 19). */
-function servingSlotEvent(turn: Turn, name: SlotName, event: SlotEvent): void {
-  const { pointer, slots } = turn.state
+/** Keeps the installed release running while no handover is in progress. */
+function superviseLiveSlot(step: Turn, name: SlotName, event: SlotEvent): void {
+  const { pointer, slots } = step.state
   const serves = isServing(event) || event.tag === 'start-timeout'
-  if (serves && slots[name]?.status !== 'released') turn.route(name)
+  if (serves && slots[name]?.status !== 'released') step.route(name)
   if (pointer === null) {
-    if (event.tag === 'exited' || event.tag === 'ended') turn.slot(name, null)
+    if (event.tag === 'exited' || event.tag === 'ended') step.slot(name, null)
     return
   }
-  if (event.tag === 'ended') turn.start(name, pointer, { restart: true })
-  // It let go for a hand-over that did not come about, and cannot have its place back: cold.
-  if (event.tag === 'takeover-timeout') turn.end(name, false)
-  if (event.tag === 'released') serveAgain(turn)
+  if (event.tag === 'ended') step.start(name, pointer, { restart: true })
+  // The process failed to resume after an aborted handover: stop it for a cold start.
+  if (event.tag === 'takeover-timeout') step.end(name, false)
+  if (event.tag === 'released') serveAgain(step)
   const restarts = event.tag === 'exited' && event.restarting
-  const now = turn.state.slots[name]
-  if (!restarts && now?.status === 'down') {
-    turn.set({ restartAt: turn.nowMs + backoffMs(now.exits.length) })
+  const current = step.state.slots[name]
+  if (!restarts && current?.status === 'down') {
+    step.set({ restartAt: step.nowMs + backoffMs(current.exits.length) })
   }
 }
 
@@ -58,15 +58,15 @@ function isServing({ tag }: SlotEvent): boolean {
   return tag === 'healthy' || tag === 'primary'
 }
 
-function isGivenUp({ state }: Turn): boolean {
+function isLiveReleased({ state }: Turn): boolean {
   return state.slots[state.live]?.status === 'released'
 }
 
-function slotAfter(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
+function updatedSlot(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
   const { status, exits } = slot
   switch (event.tag) {
     case 'healthy':
-      // Health is one question, being in charge another.
+      // A passing health check does not make the process active.
       return status === 'taking' || status === 'released' ? slot : { ...slot, status: 'healthy' }
     case 'primary':
       return { ...slot, status: 'healthy' }
@@ -86,8 +86,8 @@ function slotAfter(slot: Slot, event: SlotEvent, nowMs: number): Slot | null {
       return status === 'released' ? slot : { ...slot, status: 'bad' }
     case 'exited': {
       if (status === 'ending') return null
-      const isAgain = event.restarting
-      return { ...slot, status: isAgain ? 'starting' : 'down', exits: noteExit(exits, nowMs) }
+      const isRestarting = event.restarting
+      return { ...slot, status: isRestarting ? 'starting' : 'down', exits: noteExit(exits, nowMs) }
     }
     case 'start-failed':
       return { ...slot, status: 'down', exits: noteExit(exits, nowMs) }

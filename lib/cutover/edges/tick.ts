@@ -1,3 +1,4 @@
+/** Transitions triggered by time. */
 import { retriesDue } from '../quarantine.ts'
 import { letGo as letOldGo } from './handover.ts'
 import { rehearsalDue } from './rehearse.ts'
@@ -8,48 +9,48 @@ import { undoNow } from './undo.ts'
 import type { Op, State } from '../state.ts'
 import { nextSeq, type Turn } from './turn.ts'
 
-/** When `tick` is needed next, as wall time in ms, or null; `nowMs` itself once it was set back. */
+/** Wall time at which `tick` is next needed, or null. Returns `nowMs` if the clock was set back. */
 export function dueMs(state: State, nowMs: number | null = null): number | null {
   if (nowMs !== null && rewound(state, nowMs) !== null) return nowMs
   const { op, undo, restartAt, gcAt, pending, fault } = state
   const times = [restartAt]
   if (fault === null) {
     times.push(op?.deadline ?? null, gapEndMs(state))
-    // An undo waits for another release's hand-over, and clean-up for any op.
+    // An undo waits for a handover to finish; cleanup waits for any op.
     if (isUndoable(op)) times.push(undo?.atMs ?? null)
     if (op === null && pending === null) times.push(gcAt)
     for (const { active, nextMs } of state.quarantine) if (active) times.push(nextMs)
   }
-  const set = times.filter((ms) => ms !== null)
-  return set.length === 0 ? null : Math.min(...set)
+  const deadlines = times.filter((ms) => ms !== null)
+  return deadlines.length === 0 ? null : Math.min(...deadlines)
 }
 
-/** Does the one thing that is due; called again until `dueMs` lies ahead. */
-export function tick(turn: Turn): boolean {
-  const { op, undo, restartAt, gcAt, pending, fault } = turn.state
-  const { nowMs } = turn
-  const near = rewound(turn.state, nowMs)
-  if (near !== null) {
-    turn.set(near)
+/** Handles one expired deadline. Call it until `nextDeadlineMs` is in the future. */
+export function tick(step: Turn): boolean {
+  const { op, undo, restartAt, gcAt, pending, fault } = step.state
+  const { nowMs } = step
+  const clamped = rewound(step.state, nowMs)
+  if (clamped !== null) {
+    step.set(clamped)
     return true
   }
-  if (restartAt !== null && restartAt <= nowMs) return restart(turn)
+  if (restartAt !== null && restartAt <= nowMs) return restart(step)
   if (fault !== null) return false
-  const gapMs = gapEndMs(turn.state)
+  const gapMs = gapEndMs(step.state)
   if (gapMs !== null && gapMs <= nowMs) {
-    gapOver(turn)
+    gapOver(step)
     return true
   }
   if (undo !== null && undo.atMs !== null && undo.atMs <= nowMs) {
-    if (isUndoable(op)) return undoNow(turn, undo) || forget(turn)
+    if (isUndoable(op)) return undoNow(step, undo) || dropUndo(step)
   }
-  if (op !== null && op.deadline !== null && op.deadline <= nowMs) return opDue(turn)
-  const retries = retriesDue(turn.state, nowMs)
+  if (op !== null && op.deadline !== null && op.deadline <= nowMs) return onOpDeadline(step)
+  const retries = retriesDue(step.state, nowMs)
   if (retries.length > 0) {
-    turn.lines(retries)
+    step.lines(retries)
     return true
   }
-  if (gcAt !== null && gcAt <= nowMs && op === null && pending === null) return letGo(turn)
+  if (gcAt !== null && gcAt <= nowMs && op === null && pending === null) return letGo(step)
   return false
 }
 
@@ -57,49 +58,49 @@ function isUndoable(op: Op | null): boolean {
   return op?.state !== 'cutover' && op?.state !== 'back' && (op === null || !isAgain(op))
 }
 
-/** While the pointer is being written nothing can be decided: that takes a moment. */
+/** The service gap's deadline, which is suspended while the pointer is being written. */
 function gapEndMs({ op, gap }: State): number | null {
   return op === null || op.next !== null ? null : (gap?.endMs ?? null)
 }
 
-function opDue(turn: Turn): boolean {
-  const { op } = turn.state
+function onOpDeadline(step: Turn): boolean {
+  const { op } = step.state
   if (op === null) return false
-  if (op.state === 'trial') trialDue(turn)
-  else if (op.state === 'waiting' || op.state === 'snapshot') rehearsalDue(turn, op)
-  else if (op.state === 'cutover' && op.next === null) letOldGo(turn)
-  else retryDue(turn, op)
+  if (op.state === 'trial') trialDue(step)
+  else if (op.state === 'waiting' || op.state === 'snapshot') rehearsalDue(step, op)
+  else if (op.state === 'cutover' && op.next === null) letOldGo(step)
+  else retryCommand(step, op)
   return true
 }
 
-function retryDue(turn: Turn, op: Op): void {
-  turn.set({ op: { ...op, deadline: null } })
-  if (op.state === 'admitted') turn.command({ tag: 'fetch', op: op.op, release: op.release })
-  else if (op.next !== null) turn.flip(op.next)
+function retryCommand(step: Turn, op: Op): void {
+  step.set({ op: { ...op, deadline: null } })
+  if (op.state === 'admitted') step.command({ tag: 'fetch', op: op.op, release: op.release })
+  else if (op.next !== null) step.flip(op.next)
 }
 
-function restart(turn: Turn): boolean {
-  const { op, pointer, live } = turn.state
-  turn.set({ restartAt: null })
-  if (op?.state === 'trial') startOnTrial(turn)
-  else if (pointer !== null) turn.start(live, pointer, { restart: true })
+function restart(step: Turn): boolean {
+  const { op, pointer, live } = step.state
+  step.set({ restartAt: null })
+  if (op?.state === 'trial') startOnTrial(step)
+  else if (pointer !== null) step.start(live, pointer, { restart: true })
   return true
 }
 
-/** An undo is void once its release no longer runs. */
-function forget(turn: Turn): boolean {
-  turn.set({ undo: null })
-  turn.edge(36, turn.state.op)
+/** Drops an undo whose release is no longer running. */
+function dropUndo(step: Turn): boolean {
+  step.set({ undo: null })
+  step.edge(36, step.state.op)
   return true
 }
 
-/** The way back closes: the predecessor has stayed its day, or an operator needs its room. */
-export function letGo(turn: Turn): boolean {
-  const { pointer } = turn.state
-  turn.line({ tag: 'gc', release: pointer?.prev?.release ?? null })
+/** Gives up the previous version, after its retention period or at the operator's request. */
+export function letGo(step: Turn): boolean {
+  const { pointer } = step.state
+  step.line({ tag: 'gc', release: pointer?.prev?.release ?? null })
   if (pointer === null || pointer.prev === null) return true
-  const next = { ...pointer, seq: nextSeq(turn.state), prev: null }
-  turn.set({ pending: next })
-  turn.flip(next)
+  const next = { ...pointer, seq: nextSeq(step.state), prev: null }
+  step.set({ pending: next })
+  step.flip(next)
   return true
 }

@@ -7,92 +7,92 @@ import { startOnTrial } from './trial.ts'
 import { isUp, other, type Turn } from './turn.ts'
 
 /**
- * Releases that bring nothing but parameters: the process in charge is told, and stays. The edges
- * are those of any other release; only what happens at them differs.
+ * Transitions for releases that only change parameters. The active process receives the new values
+ * without restarting. The edge numbers are those of any other upgrade.
  */
 
 /**
- * Edge 15: the pointer names the new parameters, now the process hears of them. While it is warm
- * its first exit goes back, as if an old version stood beside it.
+ * Edge 15: sends the new parameters after the pointer is written. During the warm period the first
+ * exit causes a rollback, as it would with a standby process.
  */
-export function tellOnTrial(turn: Turn): void {
-  const { op, live, slots } = turn.state
-  assert(op !== null, 'a trial has something to tell')
+export function tellOnTrial(step: Turn): void {
+  const { op, live, slots } = step.state
+  assert(op !== null, 'a trial requires an op')
   const trial: Op = { ...op, state: 'trial', next: null }
-  turn.set({ pointer: op.next ?? turn.state.pointer, gcAt: null, undo: null })
-  const held = slots[live]
-  if (held === null || !isUp(held.status)) {
-    const stays = op.warmMs + op.observeMs
-    turn.edge(15, { ...trial, restarts: true, warm: false, deadline: turn.nowMs + stays })
-    startAnew(turn)
+  step.set({ pointer: op.next ?? step.state.pointer, gcAt: null, undo: null })
+  const slot = slots[live]
+  if (slot === null || !isUp(slot.status)) {
+    const trialMs = op.warmMs + op.observeMs
+    step.edge(15, { ...trial, restarts: true, warm: false, deadline: step.nowMs + trialMs })
+    coldStart(step)
     return
   }
-  turn.edge(15, { ...trial, warm: true, deadline: turn.nowMs + op.warmMs })
-  turn.command({ tag: 'keep', slot: live, restart: false })
-  say(turn, op, held)
+  step.edge(15, { ...trial, warm: true, deadline: step.nowMs + op.warmMs })
+  step.command({ tag: 'keep', slot: live, restart: false })
+  sendParams(step, op, slot)
 }
 
-/** A daemon that comes back cannot know what was heard: it is said again. */
-export function tellAgain(turn: Turn, op: Op): void {
-  const { live, slots } = turn.state
-  const held = slots[live]
-  if (held !== null && isUp(held.status)) say(turn, op, held)
-  else if (held !== null && op.warm) {
-    turn.slot(live, { ...held, release: op.release })
-    takeBack(turn, 31, 'exit')
+/** Resends the parameters after a daemon restart, since they may not have arrived. */
+export function tellAgain(step: Turn, op: Op): void {
+  const { live, slots } = step.state
+  const slot = slots[live]
+  if (slot !== null && isUp(slot.status)) sendParams(step, op, slot)
+  else if (slot !== null && op.warm) {
+    step.slot(live, { ...slot, release: op.release })
+    takeBack(step, 31, 'exit')
   } else {
-    turn.edge(16, { ...op, restarts: true, warm: false })
-    startAnew(turn)
+    step.edge(16, { ...op, restarts: true, warm: false })
+    coldStart(step)
   }
 }
 
-/** The pointer names the old parameters again: they are said. False: nobody is there to hear. */
-export function tellOld(turn: Turn): boolean {
-  const { live, op, slots } = turn.state
-  const held = slots[live]
+/** Sends the old parameters during a rollback. Returns false if a restart is needed instead. */
+export function tellOld(step: Turn): boolean {
+  const { live, op, slots } = step.state
+  const slot = slots[live]
   if (op === null || op.from === null || op.restarts) return false
-  if (held === null || !isUp(held.status) || slots[other(live)] !== null) {
-    turn.set({ op: { ...op, restarts: true } })
+  if (slot === null || !isUp(slot.status) || slots[other(live)] !== null) {
+    step.set({ op: { ...op, restarts: true } })
     return false
   }
-  turn.slot(live, { ...held, status: 'taking' })
-  turn.command({ tag: 'tell', slot: live, ...op.from, before: op.release })
+  step.slot(live, { ...slot, status: 'taking' })
+  step.command({ tag: 'tell', slot: live, ...op.from, before: op.release })
   return true
 }
 
-/** What the process does while it goes back: an answer, or a start of the old version, cold. */
-export function toldGoesBack(turn: Turn, event: SlotEvent): void {
-  const { live, op, pointer, slots } = turn.state
-  const held = slots[live]
-  assert(op?.state === 'back', 'a take-back is under way')
-  // Until the pointer is written nothing is said; one that is gone by then is seen then.
+/** Finishes a parameter rollback on acknowledgement, or falls back to a cold start. */
+export function toldGoesBack(step: Turn, event: SlotEvent): void {
+  const { live, op, pointer, slots } = step.state
+  const slot = slots[live]
+  assert(op?.state === 'back', 'expected a rollback in progress')
+  // Nothing is sent until the pointer is written; an earlier exit is handled then.
   if (op.next !== null || pointer?.release !== op.from?.release) return
-  if (event.tag === 'primary' && held !== null && op.from !== null) {
-    turn.slot(live, { ...held, release: op.from.release })
-    takenBack(turn, live)
-  } else if (event.tag === 'refused' || !isUp(held?.status)) {
-    turn.set({ op: { ...op, restarts: true } })
-    proceedBack(turn)
+  if (event.tag === 'primary' && slot !== null && op.from !== null) {
+    step.slot(live, { ...slot, release: op.from.release })
+    takenBack(step, live)
+  } else if (event.tag === 'refused' || !isUp(slot?.status)) {
+    step.set({ op: { ...op, restarts: true } })
+    proceedBack(step)
   }
 }
 
-function say(turn: Turn, op: Op, held: Slot): void {
+function sendParams(step: Turn, op: Op, slot: Slot): void {
   const { release, gen, from } = op
-  assert(gen !== null && from !== null, 'parameters follow others')
-  const { live } = turn.state
-  turn.slot(live, heldAs(held, release))
+  assert(gen !== null && from !== null, 'a parameter update requires a previous release')
+  const { live } = step.state
+  step.slot(live, withRelease(slot, release))
   const pair: Pair = { release, gen }
-  turn.command({ tag: 'tell', slot: live, ...pair, before: from.release })
+  step.command({ tag: 'tell', slot: live, ...pair, before: from.release })
 }
 
-/** It goes on from the tree it was started from, which must stay. */
-function heldAs(held: Slot, release: ReleaseName): Slot {
-  return { ...held, release, status: 'taking', tree: held.tree ?? held.release }
+/** Relabels the slot, recording the tree it still runs from so that cleanup keeps it. */
+function withRelease(slot: Slot, release: ReleaseName): Slot {
+  return { ...slot, release, status: 'taking', tree: slot.tree ?? slot.release }
 }
 
-function startAnew(turn: Turn): void {
-  const { live, slots } = turn.state
-  // What was left of it went with its exit.
-  if (slots[live] !== null) turn.slot(live, null)
-  startOnTrial(turn)
+function coldStart(step: Turn): void {
+  const { live, slots } = step.state
+  // Clear the slot of the exited process.
+  if (slots[live] !== null) step.slot(live, null)
+  startOnTrial(step)
 }

@@ -1,3 +1,4 @@
+/** Transitions of the trial, in which the new version serves but is not yet committed. */
 import { assert } from '../../base/assert.ts'
 import { MINUTE, SECOND } from '../../base/units.ts'
 import type { SlotEvent } from '../events.ts'
@@ -9,165 +10,165 @@ import { newSlot, notCutOver } from './handover.ts'
 import { isAgain } from './op.ts'
 import { isUp, keptVersions, nextSeq, other, type Turn } from './turn.ts'
 
-/** Starts of a release on trial, the first included. */
+/** Maximum number of starts during a trial, including the first. */
 const bootsMax = 3
 
-/** Edge 15: the flip is durable, the new version is in charge; from here only forward or back. */
-export function beginTrial(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'cutover' && op.next !== null, 'a trial begins with a flip')
-  const slot = newSlot(turn, op)
-  turn.set({ pointer: op.next, live: slot })
-  // What gave way to itself has before it what it had, for as long.
-  if (!isAgain(op)) turn.set({ gcAt: null, undo: null })
-  const old = turn.state.slots[other(slot)]
+/** Edge 15: the pointer is on disk. From here the op must either commit or roll back. */
+export function beginTrial(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'cutover' && op.next !== null, 'expected a handover with a proposed pointer')
+  const slot = newSlot(step, op)
+  step.set({ pointer: op.next, live: slot })
+  // A control restart keeps the previous version and its retention time.
+  if (!isAgain(op)) step.set({ gcAt: null, undo: null })
+  const old = step.state.slots[other(slot)]
   const warm = staysWarm(op, old?.status)
-  const stays = warm ? op.warmMs : op.warmMs + op.observeMs
-  turn.edge(15, { ...op, state: 'trial', next: null, warm, deadline: turn.nowMs + stays })
+  const durationMs = warm ? op.warmMs : op.warmMs + op.observeMs
+  step.edge(15, { ...op, state: 'trial', next: null, warm, deadline: step.nowMs + durationMs })
   if (warm) {
-    turn.command({ tag: 'keep', slot: other(slot), restart: false })
-    if (op.gen === op.from?.gen) turn.command({ tag: 'arm', on: slot, to: other(slot) })
-  } else if (op.from !== null) turn.end(other(slot), true)
-  takeCharge(turn, slot)
+    step.command({ tag: 'keep', slot: other(slot), restart: false })
+    if (op.gen === op.from?.gen) step.command({ tag: 'arm', on: slot, to: other(slot) })
+  } else if (op.from !== null) step.end(other(slot), true)
+  activate(step, slot)
 }
 
-/** Whether what ran before goes on beside the new version, to have its place back at once. */
+/** Whether the old process stays on warm standby for an immediate rollback. */
 export function staysWarm(op: Op, status: string | undefined): boolean {
-  // A way back that is closed needs nobody to wait on it.
+  // A standby is useless if rollback is impossible.
   if (op.from === null || op.back === 'none' || !isUp(status)) return false
   if (op.handover === 'exclusive') return status === 'released'
-  // Two of level 1 accept on one socket: only if the release allows it.
+  // Two level 1 processes would accept on the same socket, which the release must allow.
   return op.fromLevel !== 1 || op.split
 }
 
-/** The new version serves: its process is told so, or started only now. */
-function takeCharge(turn: Turn, slot: SlotName): void {
-  const { op, slots } = turn.state
-  assert(op?.state === 'trial', 'only a trial puts a new version in charge')
+/** Activates the new process, starting it if necessary. */
+function activate(step: Turn, slot: SlotName): void {
+  const { op, slots } = step.state
+  assert(op?.state === 'trial', 'expected a trial in progress')
   const status = slots[slot]?.status
-  if (op.from !== null && op.handover === 'exclusive' && status === undefined) startOnTrial(turn)
-  else if (status === 'down' || status === undefined) exitedOnTrial(turn)
-  else if (status === 'bad') takeBack(turn, 31, 'health')
-  else if (op.from !== null && op.level === 2) turn.takeOver(slot)
-  else turn.route(slot)
+  if (op.from !== null && op.handover === 'exclusive' && status === undefined) startOnTrial(step)
+  else if (status === 'down' || status === undefined) onExit(step)
+  else if (status === 'bad') takeBack(step, 31, 'health')
+  else if (op.from !== null && op.level === 2) step.takeOver(slot)
+  else step.route(slot)
 }
 
-/** What the process of the new version does after the flip. */
-export function newOneServes(turn: Turn, op: Op, event: SlotEvent): void {
+/** Handles an event of the new process after the flip. */
+export function newOneServes(step: Turn, op: Op, event: SlotEvent): void {
   const failure = failureOf(event)
-  // Nobody waits for its place, and the machine may have memory again: it is started again.
-  if (event.tag === 'starved' && !isAwaited(turn, op)) return
-  if (event.tag === 'exited') exitedOnTrial(turn)
-  else if (failure !== null) takeBack(turn, 31, failure)
-  else if (event.tag === 'primary') primaryOnTrial(turn, op)
-  else if (event.tag === 'healthy') servesOnTrial(turn)
+  // Host memory may have recovered, so the `exited` event that follows restarts the process.
+  if (event.tag === 'starved' && !shouldFailFast(step, op)) return
+  if (event.tag === 'exited') onExit(step)
+  else if (failure !== null) takeBack(step, 31, failure)
+  else if (event.tag === 'primary') onPrimary(step, op)
+  else if (event.tag === 'healthy') onServing(step)
 }
 
-/** The old version while the new one is being tried. */
-export function oldOneIsWarm(turn: Turn, op: Op, event: SlotEvent): void {
+/** Handles an event of the standby process. */
+export function oldOneIsWarm(step: Turn, op: Op, event: SlotEvent): void {
   if (event.tag === 'exited' || event.tag === 'ended') {
-    turn.slot(other(newSlot(turn, op)), null)
+    step.slot(other(newSlot(step, op)), null)
   } else if (event.tag !== 'release-timeout') return
-  // "If A dies while warm, B goes on without a warm copy."
-  if (op.warm) warmOver(turn)
+  // The trial continues without a standby.
+  if (op.warm) warmOver(step)
 }
 
-/** Edge 16: the old version drains and ends. */
-export function warmOver(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'trial', 'warmth ends in a trial')
-  const deadline = turn.nowMs + op.observeMs
-  turn.edge(16, { ...op, warm: false, deadline })
-  turn.command({ tag: 'disarm' })
-  turn.end(other(newSlot(turn, op)), true)
+/** Edge 16: drains and stops the standby process. */
+export function warmOver(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'trial', 'expected a trial in progress')
+  const deadline = step.nowMs + op.observeMs
+  step.edge(16, { ...op, warm: false, deadline })
+  step.command({ tag: 'disarm' })
+  step.end(other(newSlot(step, op)), true)
 }
 
 /** Edge 17, or 35 by an operator's `keep`. */
-export function commit(turn: Turn, edge: 17 | 35): void {
-  const { op, pointer } = turn.state
-  assert(op !== null && pointer !== null, 'a commit has something to commit')
-  const next = { ...pointer, seq: nextSeq(turn.state), phase: 'committed' as const }
-  turn.edge(edge, { ...op, state: 'committed', next, deadline: null, reason: null })
-  turn.flip(next)
+export function commit(step: Turn, edge: 17 | 35): void {
+  const { op, pointer } = step.state
+  assert(op !== null && pointer !== null, 'a commit requires an op and a pointer')
+  const next = { ...pointer, seq: nextSeq(step.state), phase: 'committed' as const }
+  step.edge(edge, { ...op, state: 'committed', next, deadline: null, reason: null })
+  step.flip(next)
 }
 
-/** Edge 18: it stays. */
-export function committed(turn: Turn): void {
-  const { op, live } = turn.state
-  assert(op?.state === 'committed' && op.next !== null, 'a commit ends with a flip')
-  turn.set({ pointer: op.next })
-  turn.edge(18, null)
-  turn.command({ tag: 'keep', slot: live, restart: true })
-  turn.report(op, 'committed', null)
-  if (!isAgain(op)) turn.command({ tag: 'gc', keep: keptVersions(turn.state) })
+/** Edge 18: the committed pointer is on disk and the op ends. */
+export function committed(step: Turn): void {
+  const { op, live } = step.state
+  assert(op?.state === 'committed' && op.next !== null, 'expected a commit with a proposed pointer')
+  step.set({ pointer: op.next })
+  step.edge(18, null)
+  step.command({ tag: 'keep', slot: live, restart: true })
+  step.report(op, 'committed', null)
+  if (!isAgain(op)) step.command({ tag: 'gc', keep: keptVersions(step.state) })
 }
 
-/** The end of warmth or of observation is due. */
-export function trialDue(turn: Turn): void {
-  const { op, slots } = turn.state
-  assert(op?.state === 'trial', 'only a trial is timed')
-  const status = slots[newSlot(turn, op)]?.status
-  // Not in charge yet, whatever the warm time says: the old version may be needed in a moment.
-  if (op.warm && status === 'taking') turn.set({ op: { ...op, deadline: turn.nowMs + SECOND } })
-  else if (op.warm) warmOver(turn)
-  else if (status === 'healthy') commit(turn, 17)
-  // Not healthy now: what comes next, healthy or not, decides.
-  else turn.set({ op: { ...op, deadline: null } })
+/** Handles the end of the warm period or of the observation period. */
+export function trialDue(step: Turn): void {
+  const { op, slots } = step.state
+  assert(op?.state === 'trial', 'expected a trial in progress')
+  const status = slots[newSlot(step, op)]?.status
+  // Keep the standby until the takeover has completed.
+  if (op.warm && status === 'taking') step.set({ op: { ...op, deadline: step.nowMs + SECOND } })
+  else if (op.warm) warmOver(step)
+  else if (status === 'healthy') commit(step, 17)
+  // Not healthy yet: the next process event decides.
+  else step.set({ op: { ...op, deadline: null } })
 }
 
-/** A start of the release on trial after it ended by itself; the fourth goes back. */
-export function startOnTrial(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'trial' && op.gen !== null, 'only a trial counts boots')
-  if (op.boots + 1 > bootsMax) takeBack(turn, 31, 'crash-loop')
-  else turn.exec(newSlot(turn, op), op, 'live')
+/** Starts the release on trial, or rolls back if that would exceed `bootsMax`. */
+export function startOnTrial(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'trial' && op.gen !== null, 'expected a trial with a generation')
+  if (op.boots + 1 > bootsMax) takeBack(step, 31, 'crash-loop')
+  else step.exec(newSlot(step, op), op, 'live')
 }
 
-/** A pointer that could not be written is tried again in a minute. */
-export function flipLater(turn: Turn): void {
-  const { op } = turn.state
-  if (op !== null) turn.set({ op: { ...op, deadline: turn.nowMs + MINUTE } })
+/** Retries a failed pointer write in a minute. */
+export function flipLater(step: Turn): void {
+  const { op } = step.state
+  if (op !== null) step.set({ op: { ...op, deadline: step.nowMs + MINUTE } })
 }
 
-function exitedOnTrial(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'trial', 'an exit on trial')
-  const exits = turn.state.slots[newSlot(turn, op)]?.exits ?? []
-  // While the old version can be had, waiting buys nothing: the first exit decides (S70).
-  if (isAwaited(turn, op)) takeBack(turn, 31, 'exit')
-  else if (isCrashLoop(exits)) takeBack(turn, 31, 'crash-loop')
-  else turn.set({ restartAt: turn.nowMs + backoffMs(Math.max(1, exits.length)) })
+function onExit(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'trial', 'expected a trial in progress')
+  const exits = step.state.slots[newSlot(step, op)]?.exits ?? []
+  // Retrying gains nothing while the old version is readily available (S70).
+  if (shouldFailFast(step, op)) takeBack(step, 31, 'exit')
+  else if (isCrashLoop(exits)) takeBack(step, 31, 'crash-loop')
+  else step.set({ restartAt: step.nowMs + backoffMs(Math.max(1, exits.length)) })
 }
 
-/** The old version is warm, or gone for one that never served: with each other try nobody does. */
-function isAwaited(turn: Turn, op: Op): boolean {
-  return op.warm || (turn.state.gap !== null && wayOf(turn, op, 'exit') !== null)
+/** True if a standby exists, or if retrying would prolong a service gap that a rollback can end. */
+function shouldFailFast(step: Turn, op: Op): boolean {
+  return op.warm || (step.state.gap !== null && wayOf(step, op, 'exit') !== null)
 }
 
-/** Nobody serves for longer than the release says: back, where that can be. */
-export function gapOver(turn: Turn): void {
-  const { op } = turn.state
-  turn.set({ gap: op?.state === 'trial' ? { endMs: null } : null })
-  if (op?.state === 'cutover') notCutOver(turn, 'pause')
-  else if (op?.state === 'trial' && wayOf(turn, op, 'pause') !== null) takeBack(turn, 31, 'pause')
+/** The service gap exceeded the release's limit: aborts or rolls back if possible. */
+export function gapOver(step: Turn): void {
+  const { op } = step.state
+  step.set({ gap: op?.state === 'trial' ? { endMs: null } : null })
+  if (op?.state === 'cutover') notCutOver(step, 'pause')
+  else if (op?.state === 'trial' && wayOf(step, op, 'pause') !== null) takeBack(step, 31, 'pause')
 }
 
-/** In charge by its own word: only now the old one lets go. */
-function primaryOnTrial(turn: Turn, op: Op): void {
-  const old = other(newSlot(turn, op))
-  const status = turn.state.slots[old]?.status
-  servesOnTrial(turn)
-  const isOver = turn.state.op?.state !== 'trial'
-  const speaks = op.warm && op.handover === 'overlap' && op.fromLevel === 2
-  if (!isOver && speaks && status !== 'released' && isUp(status)) turn.release(old)
+/** Releases the old process once the new one has confirmed the takeover. */
+function onPrimary(step: Turn, op: Op): void {
+  const old = other(newSlot(step, op))
+  const status = step.state.slots[old]?.status
+  onServing(step)
+  const isOver = step.state.op?.state !== 'trial'
+  const canRelease = op.warm && op.handover === 'overlap' && op.fromLevel === 2
+  if (!isOver && canRelease && status !== 'released' && isUp(status)) step.release(old)
 }
 
-function servesOnTrial(turn: Turn): void {
-  const { op } = turn.state
-  assert(op?.state === 'trial', 'healthy on trial')
-  const slot = newSlot(turn, op)
-  if (turn.state.slots[slot]?.status !== 'healthy') return
-  turn.set({ gap: null })
-  turn.route(slot)
-  if (op.deadline === null) commit(turn, 17)
+function onServing(step: Turn): void {
+  const { op } = step.state
+  assert(op?.state === 'trial', 'expected a trial in progress')
+  const slot = newSlot(step, op)
+  if (step.state.slots[slot]?.status !== 'healthy') return
+  step.set({ gap: null })
+  step.route(slot)
+  if (op.deadline === null) commit(step, 17)
 }

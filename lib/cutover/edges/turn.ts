@@ -9,12 +9,12 @@ import { whyOf, type Reason } from '../reasons.ts'
 import type { Command, Report } from '../commands.ts'
 import type { Op, Slot, SlotName, State } from '../state.ts'
 
-/** What a step amounts to: lines first (durable), then the commands. */
+/** The result of one event. Persist `lines` before executing `commands`. */
 export interface Step {
   readonly state: State
   readonly lines: readonly JournalDraft[]
   readonly commands: readonly Command[]
-  /** The event met no edge; it changes nothing and is logged. */
+  /** The event matched no edge and changed nothing. */
   readonly ignored: boolean
 }
 
@@ -22,12 +22,12 @@ export function other(slot: SlotName): SlotName {
   return slot === 'a' ? 'b' : 'a'
 }
 
-interface StartHow {
+interface StartOptions {
   readonly restart?: boolean
   readonly mode?: 'live' | 'wait'
 }
 
-/** One step while it is being worked out. Lives for one call of `step` only. */
+/** Accumulates the state changes, journal lines and commands of a single step. */
 export class Turn {
   readonly nowMs: number
   state: State
@@ -56,13 +56,13 @@ export class Turn {
     for (const line of lines) this.line(line)
   }
 
-  /** Takes an edge: `op` is the op from now on, `null` ends the present one. */
+  /** Journals an edge that replaces the current op with `op`; null ends it. */
   edge(edge: Edge, op: Op | null): void {
     const ended = op === null ? this.state.op : null
     this.line(edgeLine({ ...this.state, op }, edge, ended))
   }
 
-  /** A change that need not survive. */
+  /** Changes the state without journaling. */
   set(change: Partial<State>): void {
     this.state = { ...this.state, ...change }
   }
@@ -78,7 +78,7 @@ export class Turn {
   }
 
   /** Starts `pair` in `slot`, which must be free; a parked release is not started. */
-  start(slot: SlotName, pair: Pair, { restart = false, mode = 'live' }: StartHow = {}): void {
+  start(slot: SlotName, pair: Pair, { restart = false, mode = 'live' }: StartOptions = {}): void {
     if (this.state.parked.includes(pair.release)) {
       this.slot(slot, null)
       this.set({ restartAt: null })
@@ -91,48 +91,48 @@ export class Turn {
     this.command({ tag: 'start', slot, release, gen, restart, mode })
   }
 
-  /** Counts a start of the release on trial before it happens, then starts it. */
+  /** Journals a start of the op's release, then starts it. */
   exec(slot: SlotName, op: Op, mode: 'live' | 'wait'): void {
     const { release, gen } = op
-    assert(gen !== null, 'a start has a generation')
+    assert(gen !== null, 'starting a release requires a generation')
     this.line({ tag: 'exec', op: op.op, release, boots: op.boots + 1 })
     this.start(slot, { release, gen }, { mode })
   }
 
-  /** Tells a process that waits, or that let go, to be the one in charge. */
+  /** Asks a waiting or released process to become active. */
   takeOver(slot: SlotName): void {
-    this.#become(slot, 'taking')
+    this.#setStatus(slot, 'taking')
     this.command({ tag: 'takeover', slot })
   }
 
-  /** As `takeOver`, for what was in charge before. */
+  /** Reactivates a previously active process. */
   resume(slot: SlotName): void {
-    this.#become(slot, 'taking')
+    this.#setStatus(slot, 'taking')
     this.command({ tag: 'resume', slot })
     this.route(slot)
   }
 
-  /** From the moment it is asked it may have let go: only a `resume` makes sure of it again. */
+  /** Marks the slot released before the process confirms; only `resume` reverses that. */
   release(slot: SlotName): void {
-    this.#become(slot, 'released')
+    this.#setStatus(slot, 'released')
     this.command({ tag: 'release', slot })
   }
 
-  #become(slot: SlotName, status: 'taking' | 'released'): void {
-    const held = this.state.slots[slot]
-    if (held !== null) this.slot(slot, { ...held, status })
+  #setStatus(slot: SlotName, status: 'taking' | 'released'): void {
+    const current = this.state.slots[slot]
+    if (current !== null) this.slot(slot, { ...current, status })
   }
 
-  /** Ends what runs in `slot`, unless that is under way. */
+  /** Stops the process in `slot`. A repeated request to drain is ignored. */
   end(slot: SlotName, drain: boolean): void {
-    const held = this.state.slots[slot]
-    if (held === null) return
-    if (held.status === 'down') {
+    const current = this.state.slots[slot]
+    if (current === null) return
+    if (current.status === 'down') {
       this.slot(slot, null)
       return
     }
-    if (held.status === 'ending' && drain) return
-    this.slot(slot, { ...held, status: 'ending' })
+    if (current.status === 'ending' && drain) return
+    this.slot(slot, { ...current, status: 'ending' })
     this.command({ tag: 'end', slot, drain })
   }
 
@@ -140,7 +140,7 @@ export class Turn {
     this.command({ tag: 'flip', pointer })
   }
 
-  /** Ends the op with a reason, which says what it is quarantined for, if at all. */
+  /** Abandons the op. `reason` determines the quarantine, if any. */
   drop(edge: Edge, reason: Reason): void {
     const { op } = this.state
     if (op === null) return
@@ -149,7 +149,7 @@ export class Turn {
     if (isRehearsing(op)) this.command({ tag: 'end-shadow', op: op.op })
     this.command({ tag: 'discard', op: op.op })
     const isOwn = whyOf(reason) === 'own'
-    // Who had a turn for a shadow only was never treated.
+    // A node that only ran a shadow does not count as treated.
     const result = op.turn === 'shadow' ? 'shadowed' : isOwn ? 'failed' : 'dropped'
     this.report(op, result, reason)
   }
@@ -171,25 +171,25 @@ export class Turn {
   }
 }
 
-/** Whether something of a rehearsal may be there. */
+/** Whether a shadow or state copy may exist and need cleanup. */
 function isRehearsing({ turn, state, transition, shadow, phoneHome }: Op): boolean {
-  const looks = transition || shadow !== 'off' || phoneHome !== 'off'
-  return looks && turn !== 'no' && state !== 'cutover'
+  const hasChecks = transition || shadow !== 'off' || phoneHome !== 'off'
+  return hasChecks && turn !== 'no' && state !== 'cutover'
 }
 
-/** Whether a process is there that was not given up. */
+/** Whether the process exists and is not being stopped. */
 export function isUp(status: string | undefined): boolean {
   return status !== undefined && status !== 'down' && status !== 'ending'
 }
 
-/** The number of the next pointer to be written. */
+/** The sequence number of the next pointer. */
 export function nextSeq({ pointer, pending, op }: State): number {
   return Math.max(pointer?.seq ?? 0, pending?.seq ?? 0, op?.next?.seq ?? 0) + 1
 }
 
-/** Versions that clean-up must spare: a directory in use is never removed. */
+/** The versions in use, which cleanup must keep. */
 export function keptVersions({ pointer, lastGood, op, slots }: State): readonly ReleaseName[] {
-  const named = [pointer?.release, pointer?.prev?.release, lastGood, op?.release, op?.from?.release]
+  const referenced = [pointer?.release, pointer?.prev?.release, lastGood, op?.release, op?.from?.release]
   const running = [slots.a, slots.b].flatMap((slot) => [slot?.release, slot?.tree])
-  return [...new Set([...named, ...running])].filter((name) => typeof name === 'string')
+  return [...new Set([...referenced, ...running])].filter((name) => typeof name === 'string')
 }
