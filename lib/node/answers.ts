@@ -1,23 +1,25 @@
-/** Which version must be the one before, and whether state written since may stay behind. */
+/** Options and results of operator commands. */
+
+/** `to`: the expected previous release. `acceptLoss`: allow leaving newer data behind. */
 export interface RollbackHow {
   readonly to?: string | null
   readonly acceptLoss?: boolean
 }
 
-/** The two ends of a rollback, as z32 names, and the generation of state that is left as it is. */
+/** The z32 ids of both releases, and the state generation left behind, if any. */
 export interface WentBack {
   readonly from: string
   readonly to: string
   readonly leaves: string | null
 }
 
-/** How long a hold stands, and why, in the operator's words. */
+/** The expiry of a hold (null: none) and the operator's reason. */
 export interface HoldWords {
   readonly untilMs: number | null
   readonly reason: string
 }
 
-/** A release an operator named, and whether her word was news. */
+/** The release a command referred to, and whether the command changed anything. */
 export interface Changed {
   readonly release: string | null
   readonly changed: boolean
@@ -28,7 +30,7 @@ export interface ApplyHow {
   readonly skipWindow: boolean
 }
 
-/** What an operator said yes to, and what it still waits for, in words. */
+/** The approved release, and a description of what it still waits for. */
 export interface Applied {
   readonly release: string
   readonly waits: string | null

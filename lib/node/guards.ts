@@ -3,32 +3,32 @@ import { firstAgainst, standings, type Moment } from '../rollout/decide/against.
 import { judgedOf } from '../rollout/decide/facts.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
 
-/** What is asked again before the bytes of a release are unpacked, and before it takes charge. */
+/** The result of the checks repeated before a release is unpacked and before it is activated. */
 export type Guarded =
   | { readonly tag: 'confirmed' }
   | { readonly tag: 'withhold'; readonly why: string; readonly code: Code }
   | { readonly tag: 'halted'; readonly why: 'halted' | 'aborted' }
 
 /**
- * design 1: permission is judged now, under the current trust (S6, S19), and with it all that
- * stands against a release: brake, attestations, freshness, abort, pause. The decision asked the
- * same, so what is withheld here waits there. Forward only: no way back comes here.
+ * Re-evaluates a release under the current trust (S6, S19): signatures, brakes, attestations,
+ * freshness, abort and pause. The rollout decision applies the same checks, so it will not request
+ * a withheld release again. Rollbacks are not guarded.
  */
 export function judgeNow(
   moment: Moment,
   release: KnownRelease,
-  near: { readonly first: boolean; readonly halted: boolean }
+  context: { readonly first: boolean; readonly halted: boolean }
 ): Guarded {
-  const judged = judgedOf(moment.believed, release)
-  if (judged.aborted) return { tag: 'halted', why: 'aborted' }
-  if (near.halted) return { tag: 'halted', why: 'halted' }
-  const against = firstAgainst(standings(moment, judged, near))
-  if (against === null) return { tag: 'confirmed' }
-  const { text, code = 'NOT_ELIGIBLE' } = against
+  const status = judgedOf(moment.believed, release)
+  if (status.aborted) return { tag: 'halted', why: 'aborted' }
+  if (context.halted) return { tag: 'halted', why: 'halted' }
+  const blocker = firstAgainst(standings(moment, status, context))
+  if (blocker === null) return { tag: 'confirmed' }
+  const { text, code = 'NOT_ELIGIBLE' } = blocker
   return { tag: 'withhold', why: text, code }
 }
 
-/** The release is not known here any more: nothing of it may come nearer. */
+/** The result for a release whose statement is no longer known. */
 export const unknownHere: Guarded = {
   tag: 'withhold',
   why: 'it is not known here',

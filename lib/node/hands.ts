@@ -31,32 +31,32 @@ export interface HandsParts {
   readonly queue: Queue
   readonly teller: Teller
   readonly nowMs: () => number
-  /** Whether a release may come a step nearer now. */
+  /** Evaluates whether a release may proceed. */
   readonly judge: (known: KnownRelease) => Guarded
-  /** Whether what runs may be started anew, as a control. */
+  /** Evaluates whether a control restart may proceed. */
   readonly judgeRestart: () => Guarded
-  /** Whether it may serve nobody for longer than the release says. */
+  /** Whether downtime may exceed the release's limit. */
   readonly mayPause: (release: Bytes) => boolean
-  /** Something has changed: what to do next is to be asked again. */
+  /** Called after each step, to trigger a new rollout decision. */
   readonly changed: () => void
 }
 
 /**
- * What is done on this machine: `step` says what follows from an event, the journal has it before
- * it is done, and commands go to the machine and the trees. A crash anywhere is a replay.
+ * Drives the cutover state machine: journals each step, then dispatches its commands to the
+ * deployer or the release fetcher. After a crash the journal is replayed.
  */
 export class Hands {
-  readonly #given: HandsParts
-  readonly #trees: Trees
+  readonly #deps: HandsParts
+  readonly #fetcher: Trees
   #state: State
-  #remembered: Remembered
+  #persisted: Remembered
 
-  constructor(given: HandsParts) {
-    this.#given = given
-    const { ports, parts } = given
+  constructor(deps: HandsParts) {
+    this.#deps = deps
+    const { ports, parts } = deps
     this.#state = parts.machine.recovered.state
-    this.#remembered = readRemembered(parts.machine.notes)
-    this.#trees = new Trees({
+    this.#persisted = readRemembered(parts.machine.notes)
+    this.#fetcher = new Trees({
       clock: ports.clock,
       disk: ports.disk,
       log: ports.log,
@@ -65,10 +65,10 @@ export class Hands {
       machine: parts.machine,
       homes: parts.homes ?? [],
       emit: (event) => this.push(event),
-      tell: (event, facts) => given.teller.tell(event, facts),
-      known: () => this.#known(),
+      tell: (event, facts) => deps.teller.tell(event, facts),
+      known: () => this.#knownArtifacts(),
       find: (name) => this.#find(name),
-      judge: (name) => this.#judge(name)
+      judge: (name) => this.#checkRelease(name)
     })
   }
 
@@ -77,149 +77,149 @@ export class Hands {
   }
 
   get remembered(): Remembered {
-    return this.#remembered
+    return this.#persisted
   }
 
-  /** The bytes that come in now; null: none do. */
+  /** Progress of the current download, or null. */
   get coming(): FetchView | null {
-    return this.#trees.coming
+    return this.#fetcher.coming
   }
 
-  /** Goes on from what recovery found; what happened meanwhile comes on top of it. */
+  /** Executes the recovery step, then handles host events, including any buffered meanwhile. */
   async recover(): Promise<void> {
-    const { queue, parts, nowMs } = this.#given
+    const { queue, parts, nowMs } = this.#deps
     const { machine } = parts
-    await queue.add(async () => await this.#take(machine.recovered, nowMs()))
+    await queue.add(async () => await this.#execute(machine.recovered, nowMs()))
     machine.onEvent((event) => this.push(event))
   }
 
-  /** The store is open: trees can be fetched, and what runs here is seeded. */
+  /** Starts fetching and seeding. Call it once the store is open. */
   open(): void {
-    this.#trees.open()
+    this.#fetcher.open()
     const { pointer } = this.#state
-    if (pointer !== null) this.#trees.seed(pointer.release)
+    if (pointer !== null) this.#fetcher.seed(pointer.release)
   }
 
   async close(): Promise<void> {
-    await this.#trees.close()
+    await this.#fetcher.close()
   }
 
   push(event: Event): void {
-    this.#given.queue.push(async () => {
+    this.#deps.queue.push(async () => {
       await this.step(event)
     })
   }
 
-  /** An event that somebody waits for; false if the machine had no use for it. */
+  /** Queues an event and waits for it. Returns false if the state machine ignored it. */
   async order(event: Event): Promise<boolean> {
-    return await this.#given.queue.add(async () => await this.step(event))
+    return await this.#deps.queue.add(async () => await this.step(event))
   }
 
-  /** Within the queue only. */
+  /** Must run on the queue. */
   async step(event: Event): Promise<boolean> {
-    const nowMs = this.#given.nowMs()
+    const nowMs = this.#deps.nowMs()
     const next = step(this.#state, event, nowMs)
     if (next.ignored) {
       const state = this.#state.op?.state ?? 'idle'
-      this.#given.ports.log('ignored', { event: event.tag, state })
+      this.#deps.ports.log('ignored', { event: event.tag, state })
       return false
     }
-    await this.#take(next, nowMs)
+    await this.#execute(next, nowMs)
     return true
   }
 
-  /** Remembers durably what is not in the journal's own lines. Within the queue only. */
+  /** Persists state as journal notes. Must run on the queue. */
   async remember(after: Remembered): Promise<void> {
-    for (const [key, text] of notesOf(this.#remembered, after)) {
-      await this.#given.parts.machine.note(key, text)
+    for (const [key, text] of notesOf(this.#persisted, after)) {
+      await this.#deps.parts.machine.note(key, text)
     }
-    this.#remembered = after
+    this.#persisted = after
   }
 
-  /** Journal first, then act; acting twice equals acting once. */
-  async #take(next: Step, nowMs: number): Promise<void> {
-    const { parts, teller, changed } = this.#given
+  /** Journals a step, then executes its idempotent commands. */
+  async #execute(next: Step, nowMs: number): Promise<void> {
+    const { parts, teller: events, changed: onChange } = this.#deps
     const { machine, authority } = parts
     const { believed } = authority
     const resumeOf = (release: string) => resumeNumber(believed, fromName(release))
-    const after = afterStep(this.#remembered, next, { ms: nowMs, resumeOf })
-    // One write: a death between step and memory would leave a treated node that never reports.
-    await machine.append(next.lines, next.state, notesOf(this.#remembered, after))
+    const after = afterStep(this.#persisted, next, { ms: nowMs, resumeOf })
+    // A single write: a crash between the two would leave a treated node that never reports.
+    await machine.append(next.lines, next.state, notesOf(this.#persisted, after))
     this.#state = next.state
-    this.#remembered = after
+    this.#persisted = after
     for (const line of next.lines) {
       if (line.tag === 'edge') {
-        teller.tell('edge', { edge: line.edge, state: line.state, release: line.release })
+        events.tell('edge', { edge: line.edge, state: line.state, release: line.release })
       }
     }
     for (const command of next.commands) {
       if (!machine.perform(command)) this.#perform(command)
-      if (command.tag === 'prepare') this.#trees.seed(command.release)
-      if (command.tag === 'gc') await this.#letGo(command.keep)
+      if (command.tag === 'prepare') this.#fetcher.seed(command.release)
+      if (command.tag === 'gc') await this.#pruneCores(command.keep)
     }
-    changed()
+    onChange()
   }
 
-  /** Commands that are not the machine's. */
+  /** Executes the commands that the deployer does not handle. */
   #perform(command: Command): void {
-    const { teller } = this.#given
+    const { teller: events } = this.#deps
     const { tag } = command
-    if (tag === 'fetch') this.#trees.fetch(command.op, command.release)
+    if (tag === 'fetch') this.#fetcher.fetch(command.op, command.release)
     else if (tag === 'confirm') this.#confirm(command)
     else if (tag === 'report') {
       const { release, result, why, reason, again } = command
       const facts: Facts = { release, result, why, reason }
-      teller.tell(again ? 'restarted' : 'report', facts)
-    } else if (tag === 'alarm') teller.alarm(alarmCode(command), command.what)
+      events.tell(again ? 'restarted' : 'report', facts)
+    } else if (tag === 'alarm') events.alarm(alarmCode(command), command.what)
   }
 
   #confirm({ op, release }: Extract<Command, { tag: 'confirm' }>): void {
-    const { op: mine } = this.#state
-    const isRestart = mine !== null && isAgain(mine)
-    const judged = isRestart ? this.#given.judgeRestart() : this.#judge(release)
-    if (judged.tag === 'confirmed') {
-      const mayPause = this.#given.mayPause(fromName(release))
-      this.#given.queue.push(async () => {
-        const alone = (await this.#given.parts.lacksRoom?.()) === true
+    const { op: current } = this.#state
+    const isRestart = current !== null && isAgain(current)
+    const result = isRestart ? this.#deps.judgeRestart() : this.#checkRelease(release)
+    if (result.tag === 'confirmed') {
+      const mayPause = this.#deps.mayPause(fromName(release))
+      this.#deps.queue.push(async () => {
+        const alone = (await this.#deps.parts.lacksRoom?.()) === true
         await this.step({ tag: 'confirmed', op, mayPause, alone })
       })
-    } else if (judged.tag === 'withhold') this.push({ tag: 'withhold', release })
-    else this.push({ tag: 'halted', release, why: judged.why })
+    } else if (result.tag === 'withhold') this.push({ tag: 'withhold', release })
+    else this.push({ tag: 'halted', release, why: result.why })
   }
 
-  #judge(release: string): Guarded {
-    const known = releaseOf(this.#given.parts.authority.believed, fromName(release))
-    const judged = known === null ? unknownHere : this.#given.judge(known)
-    const why = 'why' in judged ? judged.why : ''
-    this.#given.teller.tell('guards', { release, verdict: judged.tag, why })
-    return judged
+  #checkRelease(release: string): Guarded {
+    const known = releaseOf(this.#deps.parts.authority.believed, fromName(release))
+    const result = known === null ? unknownHere : this.#deps.judge(known)
+    const why = 'why' in result ? result.why : ''
+    this.#deps.teller.tell('guards', { release, verdict: result.tag, why })
+    return result
   }
 
-  /** Frees the cores of what is not kept. */
-  async #letGo(keep: readonly string[]): Promise<void> {
-    const { cores } = this.#remembered
-    const gone = cores.filter((release) => !keep.includes(release))
-    const now = [...new Set([...cores.filter((release) => keep.includes(release)), ...keep])]
-    if (now.join() !== cores.join()) await this.remember({ ...this.#remembered, cores: now })
-    this.#trees.drop(gone, keep)
+  /** Frees the cores of all releases except `keep`. */
+  async #pruneCores(keep: readonly string[]): Promise<void> {
+    const { cores } = this.#persisted
+    const removed = cores.filter((release) => !keep.includes(release))
+    const remaining = [...new Set([...cores.filter((release) => keep.includes(release)), ...keep])]
+    if (remaining.join() !== cores.join()) await this.remember({ ...this.#persisted, cores: remaining })
+    this.#fetcher.drop(removed, keep)
   }
 
   #find(name: string) {
-    const known = releaseOf(this.#given.parts.authority.believed, fromName(name))
-    const artifact = known === null ? null : this.#artifactOf(known)
+    const known = releaseOf(this.#deps.parts.authority.believed, fromName(name))
+    const artifact = known === null ? null : this.#platformArtifact(known)
     return known === null || artifact === null ? null : { known, artifact }
   }
 
-  #artifactOf({ body }: KnownRelease): Artifact | null {
-    const { platform } = this.#given.options
-    const found = body.artifacts.find((one) => one.platform === platform && one.component === '')
+  #platformArtifact({ body }: KnownRelease): Artifact | null {
+    const { platform } = this.#deps.options
+    const found = body.artifacts.find((artifact) => artifact.platform === platform && artifact.component === '')
     return found ?? null
   }
 
-  #known(): readonly Artifact[] {
-    const { held } = this.#given.parts.authority.believed
+  #knownArtifacts(): readonly Artifact[] {
+    const { held } = this.#deps.parts.authority.believed
     return [...held.values()].flatMap(({ any }) => {
-      const artifact = any.tag === 'release' ? this.#artifactOf(any.known) : null
+      const artifact = any.tag === 'release' ? this.#platformArtifact(any.known) : null
       return artifact === null ? [] : [artifact]
     })
   }

@@ -14,10 +14,10 @@ import { measuredSinceMs } from './readings.ts'
 import type { Remembered } from './remembered.ts'
 import { bytesOf, wishesOf, type Unfit, type Words } from './operator/words.ts'
 
-/** Of 100. */
-const [much, nearlyAll] = [34, 67]
+/** Thresholds on the responsibility scale of 0 to 100. */
+const [tier1Threshold, tier2Threshold] = [34, 67]
 
-/** What the conductor holds when it asks what to do. */
+/** The node state that a rollout decision reads. */
 export interface Holdings {
   readonly believed: Believed
   readonly state: State
@@ -29,17 +29,17 @@ export interface Holdings {
   readonly eras: EraFacts
 }
 
-/** Everything a decision follows from, gathered at one moment. */
+/** Builds the input for a rollout decision. */
 export function inputOf(
   parts: Pick<NodeParts, 'pool' | 'wire' | 'readings' | 'responsibility'>,
   options: NodeOptions,
-  held: Holdings,
+  current: Holdings,
   time: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { state, remembered, believed, memory, words } = held
+  const { state, remembered: persisted, believed, memory, words: overrides } = current
   const { op, pointer } = state
-  const { treatment, shadowed, restarted } = remembered
-  // Who must not run what is installed has nothing to lose: it takes the next one outside the plan.
+  const { treatment, shadowed, restarted } = persisted
+  // A parked node is not serving, so it takes the next release as a first install.
   const isParked = pointer !== null && state.parked.includes(pointer.release)
   return {
     nowMs: time.nowMs,
@@ -54,41 +54,41 @@ export function inputOf(
       tier: laterTier(options.tier, parts.responsibility?.() ?? 0),
       level: options.level,
       hold: state.held,
-      pinned: named(words.pinned ?? undefined),
-      skipped: bytesOf(words.skipped),
-      applied: bytesOf(remembered.applied),
-      appliedNow: bytesOf(words.now),
-      wishes: wishesOf(options, words, held.unfit),
-      labels: words.labels,
+      pinned: toId(overrides.pinned ?? undefined),
+      skipped: bytesOf(overrides.skipped),
+      applied: bytesOf(persisted.applied),
+      appliedNow: bytesOf(overrides.now),
+      wishes: wishesOf(options, overrides, current.unfit),
+      labels: overrides.labels,
       daemon: options.daemon,
       attest: options.attest ?? 0,
-      eras: held.eras,
+      eras: current.eras,
       absentFor: absentFor(memory, time.nowMs),
       refusesRestart: options.refusesRestart ?? false
     },
     node: {
-      running: isParked ? null : named(pointer?.release),
-      previous: named(pointer?.prev?.release),
+      running: isParked ? null : toId(pointer?.release),
+      previous: toId(pointer?.prev?.release),
       schema: pointer === null ? null : Number(pointer.gen.split('-')[0]),
       quarantine: state.quarantine
         .filter(({ active, why, by }) => active || (why === 'host' && by === 'retry'))
         .map(({ release, why, code, nextMs, active, tries }) => ({
           release: fromName(release),
           why,
-          // its next try is due: whether there is one more the plan of the release says
+          // The retry is due; the release's plan decides whether it is allowed.
           retryAtMs: active ? nextMs : time.nowMs,
           tries,
           cannotBuild: code === 'cannot-build'
         })),
-      staged: op?.state === 'waiting' && op.turn === 'no' ? named(op.release) : null,
-      busy: isBusy(state) ? named(op?.release) : null,
+      staged: op?.state === 'waiting' && op.turn === 'no' ? toId(op.release) : null,
+      busy: isBusy(state) ? toId(op?.release) : null,
       treatment: treatment && { ...treatment, release: fromName(treatment.release) },
       shadowed: shadowed && { ...shadowed, release: fromName(shadowed.release) },
       restarted,
-      health: healthOf(state),
-      // figures are wanted at an enrolment and at the end of a bake: they are made only then
+      health: appHealth(state),
+      // Computed lazily: needed only at enrolment and at the end of a bake.
       get metrics() {
-        return metricsHere(parts.readings, options.channel, held)
+        return localMetrics(parts.readings, options.channel, current)
       }
     },
     network: {
@@ -96,25 +96,25 @@ export function inputOf(
       settledSince: (sinceMs) => parts.wire.settled(time.steadyMs - (time.nowMs - sinceMs)),
       coverage: (release, resume) => parts.wire.coverage(release, resume),
       clockSkewMs: parts.wire.clockSkewMs(),
-      trustSettled: held.trustSettled
+      trustSettled: current.trustSettled
     }
   }
 }
 
-/** How the app fares while no other version is beside it or on trial. */
-function healthOf({ op, pointer, slots, live }: State): Health | null {
+/** The app's health; null during a handover, trial or rollback. */
+function appHealth({ op, pointer, slots, live }: State): Health | null {
   const slot = slots[live]
-  const isTold = op !== null && changing.includes(op.state)
-  if (isTold || slot === null || slot.release !== pointer?.release) return null
+  const isSwitching = op !== null && switchingStates.includes(op.state)
+  if (isSwitching || slot === null || slot.release !== pointer?.release) return null
   const loopedMs = isCrashLoop(slot.exits) ? (slot.exits.at(-1) ?? null) : null
   return { loopedMs, isBad: slot.status === 'bad' }
 }
 
-/** States of an upgrade in which its own result says how it went. */
-const changing = ['cutover', 'trial', 'committed', 'back', 'stuck']
+/** States in which health is reported through the upgrade's result instead. */
+const switchingStates = ['cutover', 'trial', 'committed', 'back', 'stuck']
 
-/** What the newest release of the channel asks for, as the app here reported it. */
-function metricsHere(
+/** Local measurements of the metrics that the channel's newest release lists. */
+function localMetrics(
   readings: NodeParts['readings'],
   channel: string,
   { believed, memory, state }: Holdings
@@ -126,17 +126,17 @@ function metricsHere(
   return readings.measure(specs, { running, sinceMs: measuredSinceMs(memory) })
 }
 
-/** Who carries much goes one stage later, who carries nearly all two, whatever operators say. */
+/** Raises the configured tier to at least 1 from responsibility 34, and to 2 from 67. */
 export function laterTier(tier: 0 | 1 | 2, responsibility: number): 0 | 1 | 2 {
-  if (tier === 2 || responsibility >= nearlyAll) return 2
-  return tier === 1 || responsibility >= much ? 1 : 0
+  if (tier === 2 || responsibility >= tier2Threshold) return 2
+  return tier === 1 || responsibility >= tier1Threshold ? 1 : 0
 }
 
-function named(name: string | undefined): Bytes | null {
+function toId(name: string | undefined): Bytes | null {
   return name === undefined ? null : fromName(name)
 }
 
-/** An upgrade is past waiting: what it does cannot be asked for again. */
+/** Whether an upgrade is past the waiting state and must not be requested again. */
 function isBusy({ op }: State): boolean {
   if (op === null) return false
   if (isAgain(op)) return true

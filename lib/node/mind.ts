@@ -24,10 +24,10 @@ import type { Teller } from './teller.ts'
 import type { Operator } from './operator/operator.ts'
 import { rolloutNote } from './notes.ts'
 
-/** Events come in bursts; one look a moment later sees all of them. */
-const lookAfterMs = 20
-/** A node looks again at least so often, whatever it waits for. */
-const lookAtLeastMs = 60_000
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 20
+/** Longest time between reconciles. */
+const maxIntervalMs = 60_000
 
 export interface MindParts {
   readonly ports: NodePorts
@@ -40,69 +40,69 @@ export interface MindParts {
   readonly operator: Operator
   readonly eras: Eras
   readonly nowMs: () => number
-  /** Writes down what the evidence must not forget. */
+  /** Saves the evidence that must survive a restart. */
   readonly keep: () => Promise<unknown>
 }
 
 /**
- * What this node should do in the fleet: asked after every event and at the latest each minute. The
- * answer is remembered durably, then said, and only then acted on.
+ * Decides this node's part in the rollout, after every event and at least once a minute. Each
+ * decision is persisted, its evidence is published, and only then is it executed.
  */
 export class Mind {
-  readonly #given: MindParts
+  readonly #deps: MindParts
   readonly #firstInstall = new FirstInstallCheck()
   readonly #participant: Participant
-  readonly #room: Room
+  readonly #diskSpace: Room
   #memory: RolloutMemory
   #decision: Decision | null = null
   #isOpen = false
   #cancelTimer: () => void = () => undefined
-  #cancelLook: (() => void) | null = null
+  #cancelReconcile: (() => void) | null = null
 
-  constructor(given: MindParts) {
-    this.#given = given
-    const { hands, parts } = given
+  constructor(deps: MindParts) {
+    this.#deps = deps
+    const { hands: executor, parts } = deps
     this.#participant = new Participant({
       ...parts,
-      nodeKey: given.options.pair.key,
+      nodeKey: deps.options.pair.key,
       persist: (memory, nowMs) => this.#persist(memory, nowMs)
     })
-    this.#room = new Room({ hands, roomText: parts.roomText ?? nothing })
-    this.#memory = rolloutNote.read(given.parts.machine.notes)
+    this.#diskSpace = new Room({ hands: executor, roomText: parts.roomText ?? noShortfall })
+    this.#memory = rolloutNote.read(deps.parts.machine.notes)
   }
 
   get decision(): Decision | null {
     return this.#decision
   }
 
-  /** What the disk lacks, by the name of the release. */
+  /** Descriptions of disk space shortfalls, by release id. */
   get lacks(): ReadonlyMap<string, string> {
-    return this.#room.lacks
+    return this.#diskSpace.lacks
   }
 
-  /** The fleet has halted the release, or a quorum aborted it, as far as was decided here. */
+  /** Whether the latest decision found the release halted or aborted. */
   isHalted(release: Bytes): boolean {
     const name = toName(release)
     return this.#decision?.halted.some((id) => toName(id) === name) ?? false
   }
 
-  /** What the operator wants that stands against a release now, or null. */
+  /** The operator policy condition that blocks a release, or null. */
   wishAgainst(release: Bytes): Condition | null {
     return wishAgainst(this.#input(), release)
   }
 
-  /** Whether what runs may still be started anew, as a control: asked just before. */
+  /** The final check before a control restart. */
   judgeRestart(): Guarded {
     const why = restartAgainst(this.#input())
     return why === null ? { tag: 'confirmed' } : { tag: 'withhold', why, code: 'HELD' }
   }
 
-  /** Whether a release may leave this node serving nobody for longer than it says. */
+  /** Whether downtime may exceed the release's limit. */
   mayPause(release: Bytes): boolean {
     return mayPause(this.#input(), release)
   }
 
-  /** The network is there: from now on its events are looked at. */
+  /** Enables reconciling. Call it once the network is open. */
   open(): void {
     this.#participant.republish()
     this.#isOpen = true
@@ -110,17 +110,17 @@ export class Mind {
 
   close(): void {
     this.#cancelTimer()
-    this.#cancelLook?.()
+    this.#cancelReconcile?.()
   }
 
-  /** A feed brought the statement of this id. */
+  /** Records that `feed` delivered the statement `id`. */
   heardFrom(feed: Bytes, id: Bytes): void {
     this.#firstInstall.fromFeed(feed, id)
   }
 
-  /** Signs the vote of this node's slot and spreads it; false if exactly that stands already. */
+  /** Signs and publishes this node's vote; false if it repeats the current one. */
   async vote(ballot: Ballot): Promise<boolean> {
-    const { queue, nowMs } = this.#given
+    const { queue, nowMs } = this.#deps
     // A refused vote is the caller's error. Thrown inside the queue, it would stop the daemon.
     const [result] = await queue.add(() =>
       Promise.allSettled([this.#participant.vote(ballot, nowMs())])
@@ -131,70 +131,70 @@ export class Mind {
   }
 
   lookSoon(): void {
-    const { ports, queue } = this.#given
-    if (!this.#isOpen || this.#cancelLook !== null) return
-    this.#cancelLook = ports.clock.after(lookAfterMs, () => {
-      this.#cancelLook = null
-      queue.push(async () => await this.#look())
+    const { ports, queue } = this.#deps
+    if (!this.#isOpen || this.#cancelReconcile !== null) return
+    this.#cancelReconcile = ports.clock.after(debounceMs, () => {
+      this.#cancelReconcile = null
+      queue.push(async () => await this.#reconcile())
     })
   }
 
-  /** What was said or heard a moment ago is decided upon now, for somebody who waits for it. */
+  /** Runs a scheduled reconcile immediately, so that the caller sees an up-to-date decision. */
   async fresh(): Promise<void> {
-    await this.#given.queue.add(async () => {
-      if (this.#cancelLook === null) return
-      this.#cancelLook()
-      this.#cancelLook = null
-      await this.#look()
+    await this.#deps.queue.add(async () => {
+      if (this.#cancelReconcile === null) return
+      this.#cancelReconcile()
+      this.#cancelReconcile = null
+      await this.#reconcile()
     })
   }
 
-  async #look(): Promise<void> {
-    const { ports, parts, options, hands, teller, outlook, nowMs: now } = this.#given
+  async #reconcile(): Promise<void> {
+    const { ports, parts, options, hands: executor, teller: events, outlook: alarms, nowMs: now } = this.#deps
     const { believed } = parts.authority
     const steadyMs = ports.clock.steadyMs()
     const nowMs = now()
     const leftMs = this.#settleMs(steadyMs)
-    const { pointer } = hands.state
-    const runs = { running: pointer?.release ?? null, previous: pointer?.prev?.release ?? null }
-    outlook.look(believed, nowMs, runs)
-    await this.#given.operator.look(nowMs)
-    await this.#given.eras.look()
-    await this.#room.look(steadyMs)
-    await this.#given.keep()
-    const input = inputOf(parts, options, this.#holdings(leftMs === 0), { nowMs, steadyMs })
+    const { pointer } = executor.state
+    const installed = { running: pointer?.release ?? null, previous: pointer?.prev?.release ?? null }
+    alarms.look(believed, nowMs, installed)
+    await this.#deps.operator.look(nowMs)
+    await this.#deps.eras.look()
+    await this.#diskSpace.look(steadyMs)
+    await this.#deps.keep()
+    const input = inputOf(parts, options, this.#decisionState(leftMs === 0), { nowMs, steadyMs })
     const { decision, published } = this.#participant.step(input)
     const hasPublished = (await published) > 0
-    for (const { event, facts } of changesOf(this.#decision, decision)) teller.tell(event, facts)
+    for (const { event, facts } of changesOf(this.#decision, decision)) events.tell(event, facts)
     this.#decision = decision
-    const orders = ordersOf(decision, hands.state, believed)
-    for (const event of orders) await hands.step(event)
+    const pending = ordersOf(decision, executor.state, believed)
+    for (const event of pending) await executor.step(event)
     if (hasPublished) this.lookSoon()
     this.#armTimer(nowMs, leftMs)
   }
 
   #input(): DecideInput {
-    const { ports, parts, options, nowMs } = this.#given
-    const at = { nowMs: nowMs(), steadyMs: ports.clock.steadyMs() }
-    return inputOf(parts, options, this.#holdings(true), at)
+    const { ports, parts, options, nowMs } = this.#deps
+    const time = { nowMs: nowMs(), steadyMs: ports.clock.steadyMs() }
+    return inputOf(parts, options, this.#decisionState(true), time)
   }
 
   async #persist(memory: RolloutMemory, nowMs: number): Promise<void> {
     if (memory === this.#memory) return
-    const { parts } = this.#given
+    const { parts } = this.#deps
     await parts.machine.note(rolloutNote.key, rolloutNote.encode(memory))
     const isEnrolled = enrolments(memory) > enrolments(this.#memory)
     this.#memory = memory
     if (isEnrolled) await parts.readings?.cut(nowMs)
   }
 
-  #holdings(trustSettled: boolean): Holdings {
-    const { parts, hands, operator, eras } = this.#given
+  #decisionState(trustSettled: boolean): Holdings {
+    const { parts, hands: executor, operator, eras } = this.#deps
     return {
       believed: parts.authority.believed,
-      state: hands.state,
+      state: executor.state,
       memory: this.#memory,
-      remembered: hands.remembered,
+      remembered: executor.remembered,
       trustSettled,
       words: operator.words,
       unfit: [...operator.unfit, ...eras.unfit],
@@ -202,41 +202,41 @@ export class Mind {
     }
   }
 
-  /** Time until the newest trust may be built upon; 0 now, null not in sight. */
+  /** Time until the newest trust may be relied on: 0 if now, null if waiting is not enough. */
   #settleMs(steadyMs: number): number | null {
-    const { parts, hands } = this.#given
+    const { parts, hands: executor } = this.#deps
     const { believed } = parts.authority
-    const observed = { peers: parts.wire.peers(), isInstalled: hands.state.pointer !== null }
+    const observed = { peers: parts.wire.peers(), isInstalled: executor.state.pointer !== null }
     return this.#firstInstall.leftMs(believed, observed, steadyMs)
   }
 
   #armTimer(nowMs: number, settleMs: number | null): void {
-    const { ports, queue, hands } = this.#given
+    const { ports, queue, hands: executor } = this.#deps
     this.#cancelTimer()
-    const due = dueMs(hands.state, nowMs)
+    const due = dueMs(executor.state, nowMs)
     const until = this.#decision?.untilMs ?? null
-    // 0 is settled already, and no reason to look again.
+    // 0 means already settled, which needs no timer.
     const settled = settleMs === null || settleMs === 0 ? null : nowMs + settleMs
-    const times = [due, until, settled, this.#given.operator.holdEndMs]
-    const nextMs = Math.min(nowMs + lookAtLeastMs, ...times.filter((ms) => ms !== null))
+    const times = [due, until, settled, this.#deps.operator.holdEndMs]
+    const nextMs = Math.min(nowMs + maxIntervalMs, ...times.filter((ms) => ms !== null))
     this.#cancelTimer = ports.clock.after(Math.max(1, nextMs - nowMs), () => {
       queue.push(async () => await this.#wake())
     })
   }
 
   async #wake(): Promise<void> {
-    const { hands, nowMs } = this.#given
-    for (let due = dueMs(hands.state, nowMs()); due !== null && due <= nowMs();) {
-      await hands.step({ tag: 'tick' })
-      const next = dueMs(hands.state, nowMs())
+    const { hands: executor, nowMs } = this.#deps
+    for (let due = dueMs(executor.state, nowMs()); due !== null && due <= nowMs();) {
+      await executor.step({ tag: 'tick' })
+      const next = dueMs(executor.state, nowMs())
       if (next === due) break
       due = next
     }
-    if (this.#isOpen) await this.#look()
+    if (this.#isOpen) await this.#reconcile()
     else this.#armTimer(nowMs(), null)
   }
 }
 
-async function nothing(): Promise<string> {
+async function noShortfall(): Promise<string> {
   return await Promise.resolve('')
 }

@@ -29,149 +29,148 @@ import { whyOf } from './why.ts'
 import { releaseNamed } from './operator/words.ts'
 
 /**
- * One node. Its hands do what the upgrade machine says and its mind asks what to do in the fleet;
- * here both are put together, and what comes in from feeds, from beliefs and from the operator is
- * handed to them.
+ * Connects the rollout controller to the cutover executor, and routes network input and operator
+ * commands to them.
  */
 export class Node extends Life {
   readonly #ports: NodePorts
   readonly #parts: NodeParts
   readonly #options: NodeOptions
   readonly #queue: Queue
-  readonly #teller: Teller
-  readonly #outlook: Outlook
-  readonly #hands: Hands
-  readonly #mind: Mind
+  readonly #events: Teller
+  readonly #alarms: Outlook
+  readonly #executor: Hands
+  readonly #controller: Mind
   readonly #operator: Operator
   readonly #eras: Eras
-  #kept: EvidenceStore | null = null
+  #evidence: EvidenceStore | null = null
 
-  /** `failed` hears of an error after which this process cannot go on: its next start recovers. */
+  /** `onFatal` receives errors that require the process to exit. The next start recovers. */
   constructor(
     ports: NodePorts,
     parts: NodeParts,
     options: NodeOptions,
-    failed: (error: unknown) => void
+    onFatal: (error: unknown) => void
   ) {
     super()
     this.#ports = ports
     this.#parts = parts
     this.#options = options
-    const queue = (this.#queue = new Queue(failed))
-    const teller = (this.#teller = new Teller(ports.log))
+    const queue = (this.#queue = new Queue(onFatal))
+    const events = (this.#events = new Teller(ports.log))
     const { pool, wire } = parts
     const { platform } = options
     const nowMs = () => this.#nowMs()
-    this.#outlook = new Outlook({ pool, wire, teller, platform })
-    const hands = (this.#hands = new Hands({
+    this.#alarms = new Outlook({ pool, wire, teller: events, platform })
+    const executor = (this.#executor = new Hands({
       ports,
       parts,
       options,
       queue,
-      teller,
+      teller: events,
       nowMs,
-      judge: (known) => this.#judge(known),
-      judgeRestart: () => this.#mind.judgeRestart(),
-      mayPause: (release) => this.#mind.mayPause(release),
-      changed: () => this.#mind.lookSoon()
+      judge: (known) => this.#checkRelease(known),
+      judgeRestart: () => this.#controller.judgeRestart(),
+      mayPause: (release) => this.#controller.mayPause(release),
+      changed: () => this.#controller.lookSoon()
     }))
     const { machine, unfitText = noText } = parts
-    const changed = () => this.#mind.lookSoon()
-    const operator = new Operator({ machine, queue, hands, teller, unfitText, changed })
+    const changed = () => this.#controller.lookSoon()
+    const operator = new Operator({ machine, queue, hands: executor, teller: events, unfitText, changed })
     this.#operator = operator
     const { clock } = ports
-    this.#eras = new Eras({ clock, parts, queue, hands, teller, nowMs, changed })
+    this.#eras = new Eras({ clock, parts, queue, hands: executor, teller: events, nowMs, changed })
     const eras = this.#eras
-    const outlook = this.#outlook
-    const keep = async () => await this.#kept?.write()
-    const given = { ports, parts, options, queue, hands, teller, outlook, operator, eras }
-    this.#mind = new Mind({ ...given, nowMs, keep })
+    const alarms = this.#alarms
+    const saveEvidence = async () => await this.#evidence?.write()
+    const deps = { ports, parts, options, queue, hands: executor, teller: events, outlook: alarms, operator, eras }
+    this.#controller = new Mind({ ...deps, nowMs, keep: saveEvidence })
   }
 
-  /** Goes on from what recovery found; the app runs before any network is touched. */
+  /** Recovers and starts the app, without using the network. */
   protected async start(): Promise<void> {
     const { disk, log } = this.#ports
     const { authority, machine, pool } = this.#parts
     this.own({
       close: async () => {
-        this.#mind.close()
+        this.#controller.close()
         this.#eras.close()
         await this.#queue.close()
-        await this.#hands.close()
+        await this.#executor.close()
       }
     })
-    // First of all: a brake must not be forgotten by a hand-over that recovery goes on with.
+    // Load brakes first, because recovery may resume a handover that they should block.
     const path = `${machine.home.path}/evidence`
-    this.#kept = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#nowMs() })
+    this.#evidence = await EvidenceStore.open(disk, log, { path, pool, nowMs: this.#nowMs() })
     authority.protect(() => this.#inUse())
     this.own(trackAuthority(pool, authority))
-    await this.#hands.recover()
-    // The date may have come while nobody was here, and no network is needed to know it.
+    await this.#executor.recover()
+    // An era may have begun while the daemon was down.
     await this.#queue.add(async () => await this.#eras.look())
   }
 
-  /** Store and wire are open: take part in the network. */
+  /** Joins the network. The store and the gossip network must be open. */
   async attach(): Promise<void> {
     const { authority, pool, store, wire } = this.#parts
-    this.own({ close: store.onAlarm(({ code, text }) => this.#teller.alarm(code, text)) })
+    this.own({ close: store.onAlarm(({ code, text }) => this.#events.alarm(code, text)) })
     const replication = new Replication(
       { clock: this.#ports.clock, authority, pool, store, wire },
       {
-        onChange: () => this.#mind.lookSoon(),
-        onFeedStatement: (feed, id) => this.#mind.heardFrom(feed, id),
+        onChange: () => this.#controller.lookSoon(),
+        onFeedStatement: (feed, id) => this.#controller.heardFrom(feed, id),
         onFeedEvidence: ({ answer, code }) => {
-          if (code !== undefined) this.#teller.tell('evidence', { answer, code })
+          if (code !== undefined) this.#events.tell('evidence', { answer, code })
         },
         schedule: (task) => this.#queue.push(task)
       }
     )
     this.own(replication)
-    this.#mind.open()
+    this.#controller.open()
     await this.#queue.add(() => replication.ready())
-    this.#mind.lookSoon()
-    this.#hands.open()
-    const alarm = (code: Code, text: string): void => this.#teller.alarm(code, text)
-    const intact = { verify: this.#parts.verify, runs: () => this.runs(), alarm }
-    this.own({ close: lookAtFiles(this.#ports.clock, intact) })
+    this.#controller.lookSoon()
+    this.#executor.open()
+    const alarm = (code: Code, text: string): void => this.#events.alarm(code, text)
+    const checkDeps = { verify: this.#parts.verify, runs: () => this.runs(), alarm }
+    this.own({ close: lookAtFiles(this.#ports.clock, checkDeps) })
   }
 
   async status(): Promise<StatusView> {
-    const shown = await this.#shown()
-    const gen = shown.state.pointer?.gen
+    const snapshot = await this.#snapshot()
+    const gen = snapshot.state.pointer?.gen
     const { gens } = this.#parts.machine.home
-    return statusOf({ ...shown, stateDigest: gen === undefined ? null : await gens.digestOf(gen) })
+    return statusOf({ ...snapshot, stateDigest: gen === undefined ? null : await gens.digestOf(gen) })
   }
 
-  /** Why the release of this id (a prefix of six characters is enough) is not installed. */
+  /** Explains why a release is not installed. An id prefix of six characters is enough. */
   async why(release: string | null): Promise<WhyView> {
-    const about = release === null ? null : this.#named(release)
-    return whyOf(await this.#shown(), about)
+    const about = release === null ? null : this.#resolveRelease(release)
+    return whyOf(await this.#snapshot(), about)
   }
 
-  /** What runs, what could come back, what is under way: their statements are never forgotten. */
+  /** The current, previous and incoming releases, whose statements must not be evicted. */
   #inUse(): readonly Bytes[] {
-    const { op, pointer } = this.#hands.state
+    const { op, pointer } = this.#executor.state
     const names = [pointer?.release, pointer?.prev?.release, op?.release]
     return names.filter((name) => name !== undefined).map((name) => fromName(name))
   }
 
-  /** Name of the release that `current` names, or null. */
+  /** The id of the installed release, or null. */
   runs(): string | null {
-    return this.#hands.state.pointer?.release ?? null
+    return this.#executor.state.pointer?.release ?? null
   }
 
-  /** Calls `fn` for every event from now on. */
-  onEvent(fn: (event: string, facts: Facts) => void): () => void {
-    return this.#teller.onEvent(fn)
+  /** Subscribes to events. Returns a function that unsubscribes. */
+  onEvent(listener: (event: string, facts: Facts) => void): () => void {
+    return this.#events.onEvent(listener)
   }
 
   /**
-   * Takes no new release until the time given, or until `unhold`; true if that changed anything.
-   * Throws `USAGE` for a time that is over.
+   * Blocks upgrades until `untilMs` or `unhold`. Returns whether anything changed. Throws `USAGE`
+   * for a time in the past.
    */
   async hold({ untilMs = null, reason = '' }: Partial<HoldWords> = {}): Promise<boolean> {
     if (untilMs !== null && untilMs <= this.#nowMs()) {
-      throw new OtaError('USAGE', 'a hold cannot end before it begins')
+      throw new OtaError('USAGE', 'the end of a hold must be in the future')
     }
     return await this.#operator.hold({ untilMs, reason })
   }
@@ -180,106 +179,107 @@ export class Node extends Life {
     return await this.#operator.unhold()
   }
 
-  /** Takes no other release than this one; null: any. The name, and whether that is new. */
+  /** Allows only this release to be installed; null removes the pin. */
   async pin(release: string | null): Promise<Changed> {
-    const name = release === null ? null : toName(this.#named(release))
+    const name = release === null ? null : toName(this.#resolveRelease(release))
     return { release: name, changed: await this.#operator.pin(name) }
   }
 
-  /** Passes exactly this release over, or takes that back. */
+  /** Adds a release to the skip list, or removes it. */
   async skip(release: string, on: boolean): Promise<Changed> {
-    const name = toName(this.#named(release))
+    const name = toName(this.#resolveRelease(release))
     return { release: name, changed: await this.#operator.skip(name, on) }
   }
 
   /** Votes for this node's slot; a later vote replaces an earlier one. Throws as `draftVote`. */
   async vote(release: string, choice: Choice, reason: string): Promise<Changed> {
-    const id = this.#named(release)
-    const changed = await this.#mind.vote({ release: id, choice, reason })
+    const id = this.#resolveRelease(release)
+    const changed = await this.#controller.vote({ release: id, choice, reason })
     return { release: toName(id), changed }
   }
 
-  /** Sets labels of this node, an empty value takes one away; all that there are then. */
-  async label(given: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
-    return await this.#operator.label(given)
+  /** Sets labels and returns all of them. An empty value removes a label. */
+  async label(labels: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
+    return await this.#operator.label(labels)
   }
 
   /**
-   * Back to the previous version. Throws `ROLLBACK_REFUSED` where no way leads back: none is kept,
-   * `to` is another one, a floor lies between, or state written since would stay behind and
-   * `acceptLoss` is not said.
+   * Rolls back to the previous version. Throws `ROLLBACK_REFUSED` if there is none, it does not
+   * match `to`, it is below a floor, or data would be lost without `acceptLoss`.
    */
-  async rollback(how: RollbackHow = {}): Promise<WentBack> {
-    return await rollBack(this.#hands, how)
+  async rollback(options: RollbackHow = {}): Promise<WentBack> {
+    return await rollBack(this.#executor, options)
   }
 
-  /** Stays on what runs, where an upgrade is stuck. Throws `NOTHING_TO_DO` where none is. */
+  /**
+   * Resolves a stuck upgrade by keeping the installed release. Throws `NOTHING_TO_DO` otherwise.
+   */
   async keep(): Promise<string> {
-    return await stay(this.#hands)
+    return await stay(this.#executor)
   }
 
-  /** Lets the previous version go before its time; its name. Throws `NOTHING_TO_DO`, `HELD`. */
+  /** Removes the previous version early and returns its id. Throws `NOTHING_TO_DO` or `HELD`. */
   async forget(): Promise<string> {
-    return await forget(this.#hands)
+    return await forget(this.#executor)
   }
 
-  /** Ends the quarantine of a release, whatever its reason. Throws `NOTHING_TO_DO`. */
+  /** Lifts every quarantine of a release. Throws `NOTHING_TO_DO`. */
   async clear(release: string): Promise<string> {
-    const name = await clear(this.#hands, release)
-    this.#mind.lookSoon()
+    const name = await clear(this.#executor, release)
+    this.#controller.lookSoon()
     return name
   }
 
   /**
-   * The operator's yes to a release: it starts in its turn also where the level is `stage` or the
-   * release asks; with `now` out of its turn, and with `skipWindow` outside of a window. "" is what
-   * `why` is about. Throws `USAGE`, `NOTHING_TO_DO`, or the code of what stands against it.
+   * Approves a release, so that it installs in its turn even at level `stage` or when it requires
+   * consent. `now` skips the turn and `skipWindow` the maintenance window. An empty `release` means
+   * the next one. Throws `USAGE`, `NOTHING_TO_DO`, or the code of a blocking condition.
    */
-  async apply(release: string, how: ApplyHow = atItsTurn): Promise<Applied> {
-    // An `unhold` a moment before counts.
-    await this.#mind.fresh()
-    const id = release === '' ? (this.#mind.decision?.about ?? null) : this.#named(release)
+  async apply(release: string, options: ApplyHow = defaultApplyOptions): Promise<Applied> {
+    // Take a preceding command such as `unhold` into account.
+    await this.#controller.fresh()
+    const id = release === '' ? (this.#controller.decision?.about ?? null) : this.#resolveRelease(release)
     if (id === null) throw new OtaError('NOTHING_TO_DO', 'there is no release to apply')
     const name = toName(id)
     if (this.runs() === name) {
-      throw new OtaError('NOTHING_TO_DO', 'that release runs here already')
+      throw new OtaError('NOTHING_TO_DO', 'that release is already running')
     }
-    // A yes is what a release waits for that this machine was to blame for three times (S78).
-    const isLifted = await this.#hands.order({ tag: 'apply', release: name })
-    const shown = await this.#shown()
-    const seen = whyOf(shown, id)
-    const left = seen.conditions.filter((one) => !isLifted || one.id !== 'quarantine')
-    const why = { ...seen, conditions: left }
-    const refusal = refusalOf(why, { tellsOnly: tellsOnly(shown, id), now: how.now })
+    // Approval lifts a host quarantine, even after its automatic retries are used up (S78).
+    const isLifted = await this.#executor.order({ tag: 'apply', release: name })
+    const snapshot = await this.#snapshot()
+    const explanation = whyOf(snapshot, id)
+    const remaining = explanation.conditions.filter((condition) => !isLifted || condition.id !== 'quarantine')
+    const why = { ...explanation, conditions: remaining }
+    const refusal = refusalOf(why, { tellsOnly: tellsOnly(snapshot, id), now: options.now })
     if (refusal !== null) throw refusal
     await this.#queue.add(async () => {
-      const { remembered } = this.#hands
-      const applied = [...new Set([...remembered.applied, name])]
-      await this.#hands.remember({ ...remembered, applied })
+      const { remembered: persisted } = this.#executor
+      const applied = [...new Set([...persisted.applied, name])]
+      await this.#executor.remember({ ...persisted, applied })
     })
-    await this.#operator.applied(name, how)
-    this.#mind.lookSoon()
-    return { release: name, waits: waitsFor(why, how) }
+    await this.#operator.applied(name, options)
+    this.#controller.lookSoon()
+    return { release: name, waits: waitsFor(why, options) }
   }
 
   /**
-   * The bytes of these releases (z32 names) are here now: who waits to ask peers again need
-   * not wait, and everything is looked at anew before this ends.
+   * Call after importing these releases (z32 ids) from a file. Cancels any download backoff for
+   * them and reconciles before returning.
    */
   async cameByFile(releases: readonly string[]): Promise<void> {
-    const { op } = this.#hands.state
+    const { op } = this.#executor.state
     const isWaiting = op?.state === 'admitted' && op.tries > 0 && releases.includes(op.release)
-    if (isWaiting) await this.#hands.order({ tag: 'superseded', release: op.release })
-    this.#mind.lookSoon()
-    await this.#mind.fresh()
+    if (isWaiting) await this.#executor.order({ tag: 'superseded', release: op.release })
+    this.#controller.lookSoon()
+    await this.#controller.fresh()
   }
 
-  #named(text: string): Bytes {
+  #resolveRelease(text: string): Bytes {
     return releaseNamed(this.#parts.authority.believed, text)
   }
 
   #nowMs(): number {
-    // design 3, time: the machine's clock, not below the newest quorum-signed date (S47).
+    // Never earlier than the newest quorum-signed date (S47).
     return Math.max(this.#ports.clock.wallMs(), signedDateMs(this.#parts.authority.believed))
   }
 
@@ -295,45 +295,45 @@ export class Node extends Life {
     }
   }
 
-  #near(release: Bytes): { readonly first: boolean; readonly halted: boolean } {
-    return { first: this.#hands.state.pointer === null, halted: this.#mind.isHalted(release) }
+  #guardContext(release: Bytes): { readonly first: boolean; readonly halted: boolean } {
+    return { first: this.#executor.state.pointer === null, halted: this.#controller.isHalted(release) }
   }
 
-  /** What signers and fleet say, and before a hand-over once more what the operator wants. */
-  #judge(known: KnownRelease): Guarded {
+  /** Checks eras and release guards and, just before a handover, the operator's policy. */
+  #checkRelease(known: KnownRelease): Guarded {
     const era = this.#eras.against(toName(known.id))
-    const judged = era ?? judgeNow(this.#moment(), known, this.#near(known.id))
-    const { op } = this.#hands.state
-    const isNear = op?.turn === 'go' && op.release === toName(known.id)
-    const against = isNear && judged.tag === 'confirmed' ? this.#mind.wishAgainst(known.id) : null
-    if (against === null) return judged
-    return { tag: 'withhold', why: against.text, code: 'HELD' }
+    const result = era ?? judgeNow(this.#moment(), known, this.#guardContext(known.id))
+    const { op } = this.#executor.state
+    const isHandoverNext = op?.turn === 'go' && op.release === toName(known.id)
+    const blocker = isHandoverNext && result.tag === 'confirmed' ? this.#controller.wishAgainst(known.id) : null
+    if (blocker === null) return result
+    return { tag: 'withhold', why: blocker.text, code: 'HELD' }
   }
 
-  async #shown(): Promise<Shown> {
+  async #snapshot(): Promise<Shown> {
     const { machine, wire, pool } = this.#parts
-    const { state, remembered } = this.#hands
+    const { state, remembered: persisted } = this.#executor
     return {
       options: this.#options,
       moment: this.#moment(),
       state,
-      remembered,
+      remembered: persisted,
       words: this.#operator.words,
       unfit: [...this.#operator.unfit, ...this.#eras.unfit],
       eras: this.#eras.view,
-      decision: this.#mind.decision,
+      decision: this.#controller.decision,
       launcher: await machine.view(),
-      coming: this.#hands.coming,
-      lacks: this.#mind.lacks,
+      coming: this.#executor.coming,
+      lacks: this.#controller.lacks,
       wire,
       member: pool.seatOf(this.#options.pair.key) !== null,
       doubled: pool.doubledSlots(),
-      alarms: [...this.#teller.alarms, ...this.#outlook.codes, ...this.#eras.codes]
+      alarms: [...this.#events.alarms, ...this.#alarms.codes, ...this.#eras.codes]
     }
   }
 }
 
-const atItsTurn: ApplyHow = { now: false, skipWindow: false }
+const defaultApplyOptions: ApplyHow = { now: false, skipWindow: false }
 
 async function noText(): Promise<string> {
   return await Promise.resolve('')

@@ -1,3 +1,4 @@
+/** Serializers for the node state stored as journal notes. */
 import * as json from '../records/json-format.ts'
 import {
   causeFormat,
@@ -80,7 +81,7 @@ const stateNotes: { readonly [K in keyof Remembered]: Note<Remembered[K]> } = {
   restarted: note('restarted', json.nullable(restart), null)
 }
 
-/** Reads the notes that `notesOf` wrote. None of them authorizes anything. */
+/** Reads the notes that `changedNotes` produced. None of them authorizes anything. */
 export function readRemembered(notes: ReadonlyMap<string, string>): Remembered {
   return {
     treatment: stateNotes.treatment.read(notes),

@@ -17,76 +17,75 @@ export interface OutlookParts {
 }
 
 /**
- * Whether this node sees all there is: how old the newest beacon is, what beacons name that nobody
- * gives, and builders who got another tree. What stands is told when it begins and when it ends;
- * while something is missing the search for it widens (S37, S39, S40, S55).
+ * Raises and clears alarms for overdue beacons, withheld statements, conflicting attestations and
+ * an aborted release that cannot be rolled back. Widens the peer search while information is
+ * missing (S37, S39, S40, S55).
  */
 export class Outlook {
-  readonly #parts: OutlookParts
-  #standing = new Map<Code, string>()
+  readonly #deps: OutlookParts
+  #active = new Map<Code, string>()
   readonly #search: SearchTrigger
 
-  constructor(parts: OutlookParts) {
-    this.#parts = parts
-    this.#search = new SearchTrigger(parts.pool, parts.wire)
+  constructor(deps: OutlookParts) {
+    this.#deps = deps
+    this.#search = new SearchTrigger(deps.pool, deps.wire)
   }
 
-  /** Codes of what stands now. */
+  /** Active alarm codes. */
   get codes(): readonly Code[] {
-    return [...this.#standing.keys()]
+    return [...this.#active.keys()]
   }
 
-  /** `runs`: names of the release in use and of the one before it. */
-  look(believed: Believed, nowMs: number, runs: Runs): void {
-    const { pool, teller } = this.#parts
-    const now = new Map<Code, string>()
-    const late = beaconAlarm(pool, nowMs)
+  look(believed: Believed, nowMs: number, installed: InstalledReleases): void {
+    const { pool, teller: events } = this.#deps
+    const active = new Map<Code, string>()
+    const beaconCode = beaconAlarm(pool, nowMs)
     const claim = pool.claim(nowMs)
-    if (late !== null) now.set(late, 'no beacon was heard in time')
-    if (claim?.alarm === true) now.set(claim.code, textOf(claim))
-    if (isStranded(believed, runs)) now.set('NOTHING_PERMITTED', strandedText)
-    for (const text of this.#disputes(believed, nowMs)) now.set('ATTEST_CONFLICT', text)
-    for (const [code, text] of now) {
-      if (!this.#standing.has(code)) teller.tell('alarm', { code, text })
+    if (beaconCode !== null) active.set(beaconCode, 'no recent beacon was received')
+    if (claim?.alarm === true) active.set(claim.code, describeClaim(claim))
+    if (isStranded(believed, installed)) active.set('NOTHING_PERMITTED', strandedText)
+    for (const text of this.#conflicts(believed, nowMs)) active.set('ATTEST_CONFLICT', text)
+    for (const [code, text] of active) {
+      if (!this.#active.has(code)) events.tell('alarm', { code, text })
     }
-    for (const code of this.#standing.keys()) if (!now.has(code)) teller.tell('over', { code })
-    this.#standing = now
+    for (const code of this.#active.keys()) if (!active.has(code)) events.tell('over', { code })
+    this.#active = active
     this.#search.update(nowMs)
   }
 
-  #disputes({ releases }: Believed, nowMs: number): readonly string[] {
+  #conflicts({ releases }: Believed, nowMs: number): readonly string[] {
     return releases.flatMap(({ id, body }) => {
       const index = body.artifacts.findIndex(
-        ({ platform, component }) => platform === this.#parts.platform && component === ''
+        ({ platform, component }) => platform === this.#deps.platform && component === ''
       )
       return index < 0
         ? []
-        : this.#disputesOf(id, index, nowMs).map((who) => `${body.label}: ${who}`)
+        : this.#artifactConflicts(id, index, nowMs).map((conflict) => `${body.label}: ${conflict}`)
     })
   }
 
-  #disputesOf(id: Bytes, index: number, nowMs: number): readonly string[] {
-    const { conflicts } = this.#parts.pool.attestations(toHex(id), index, nowMs)
+  #artifactConflicts(id: Bytes, index: number, nowMs: number): readonly string[] {
+    const { conflicts } = this.#deps.pool.attestations(toHex(id), index, nowMs)
     return conflicts.map(
       ({ label, organisation }) => `${label} of ${organisation} attests another tree`
     )
   }
 }
 
-interface Runs {
+interface InstalledReleases {
   readonly running: string | null
   readonly previous: string | null
 }
 
-const strandedText = 'the release that runs here is aborted, and there is none to go back to'
+const strandedText = 'the running release was aborted and there is no version to roll back to'
 
-/** A quorum ended what runs, and no way leads back: what is alive is kept, and said (S97). */
-function isStranded(believed: Believed, { running, previous }: Runs): boolean {
+/** Whether the running release was aborted but must keep running for lack of a fallback (S97). */
+function isStranded(believed: Believed, { running, previous }: InstalledReleases): boolean {
   if (running === null || refusals(believed, fromName(running)).aborted.length === 0) return false
   return previous === null || refusals(believed, fromName(previous)).floor !== null
 }
 
-function textOf({ code, by, trustVersion }: Claim): string {
-  const what = code === 'TRUST_WITHHELD' ? `trust ${trustVersion}` : 'statements'
-  return `${what} that nobody gives, named by ${by.join(', ')}`
+function describeClaim({ code, by, trustVersion }: Claim): string {
+  const missing = code === 'TRUST_WITHHELD' ? `trust ${trustVersion}` : 'statements'
+  return `no peer provides ${missing} announced by ${by.join(', ')}`
 }

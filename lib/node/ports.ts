@@ -1,3 +1,4 @@
+/** The dependencies and options of a `Node`. */
 import type { Clock, Disk, Log } from '../base/ports.ts'
 import type { Authority } from '../authority/authority.ts'
 import type { Said } from '../authority/said.ts'
@@ -13,7 +14,7 @@ import type { KeyPair } from '../trust/keys.ts'
 import type { EraPorts } from './eras/ports.ts'
 import type { Readings } from './readings.ts'
 
-/** What the conductor needs of the floor below; real ones come from `cli`, others from `sim`. */
+/** Basic I/O, provided by the CLI or the simulator. */
 export interface NodePorts {
   readonly clock: Clock
   readonly disk: Disk
@@ -40,23 +41,23 @@ export interface NodeParts {
     | 'onAlarm'
     | 'replicate'
   >
-  /** Builds releases that carry their source; absent: all are fetched as they were built. */
+  /** Builds releases from source. Without it, prebuilt trees are downloaded. */
   readonly builder?: Pick<SourceBuilder, 'check' | 'build'> | null
-  /** Other homes of this machine: what lies there need not be fetched. */
+  /** Other homes on this host, from which releases can be copied. */
   readonly homes?: readonly string[]
-  /** How much depends on the app right now, 0 to 100; absent: nobody says. */
+  /** How critical the app currently is, from 0 to 100. Default: 0. */
   readonly responsibility?: () => number
-  /** Whether two versions at once would need more memory than there is; absent: never. */
+  /** Whether memory is too low to run two versions at once. Default: false. */
   readonly lacksRoom?: () => Promise<boolean>
-  /** What the disk lacks for a release, in words, "" for nothing; absent: nobody looks. */
+  /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly roomText?: (release: string) => Promise<string>
-  /** Reads an installed tree again; a reason if it is not what was signed. Absent: nobody does. */
+  /** Verifies an installed tree. Returns a reason if it differs from the signed one. */
   readonly verify?: (release: string) => Promise<Reason | null>
-  /** What the app reported of itself; absent: policies have no figures of this node. */
+  /** Metrics reported by the app. Without them this node contributes no measurements. */
   readonly readings?: Readings
-  /** What a release lacks on this machine, in words; absent: nobody knows. */
+  /** Describes the requirements of a release that this host does not meet. */
   readonly unfitText?: (release: string) => Promise<string>
-  /** What eras need of the machine; absent: none is supported, told or counted. */
+  /** Host support for eras. Without it the app is neither checked nor notified. */
   readonly eras?: EraPorts
   readonly wire: Pick<
     Wire,
@@ -73,31 +74,31 @@ export interface NodeParts {
   >
 }
 
-/** Who this node is, and what its operator set in the configuration. */
+/** The node's identity and configuration. */
 export interface NodeOptions {
   readonly network: Uint8Array
   readonly pair: KeyPair
-  /** Invite and certificate as they travel; null: no slot. */
+  /** Invite and certificate in wire form; null without a slot. */
   readonly membership: Uint8Array | null
   readonly platform: string
   readonly channel: string
   readonly tier: 0 | 1 | 2
   readonly level: 'auto' | 'stage' | 'notify'
-  /** Organisations that must attest at least, whatever trust and policy ask for; absent: 0. */
+  /** Minimum number of attesting organisations, regardless of trust and policy. Default: 0. */
   readonly attest?: number
-  /** Maintenance windows beside those of a release; absent: none. */
+  /** Maintenance windows in addition to the release's own. */
   readonly windows?: readonly Window[]
-  /** Time zones, for windows; absent: none is known, and windows in any of them stay closed. */
+  /** Resolves time zones. Without it, windows that name a zone never open. */
   readonly zone?: ZoneOffset
-  /** Windows hold for urgent releases as well. */
+  /** Whether windows also apply to urgent releases. */
   readonly urgentWaits?: boolean
-  /** Before an upgrade: nothing, tell the operator, or wait for `apply`. */
+  /** Before an upgrade: do nothing, notify the operator, or wait for `apply`. */
   readonly consent?: 'none' | 'notify' | 'ask'
-  /** What runs is not started anew for a comparison, whatever a plan asks of controls. */
+  /** Opts out of control restarts, even if a plan requests them. */
   readonly refusesRestart?: boolean
-  /** Up to so long this node waits at random before it takes a release, in ms. */
+  /** Maximum random delay before installing a release. */
   readonly jitterMs?: number
-  /** Version of this program, for releases that require one. */
+  /** The daemon's version, checked against release requirements. */
   readonly daemon: string
   readonly pids: { readonly daemon: number; readonly launcher: number }
 }

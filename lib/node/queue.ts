@@ -2,50 +2,47 @@ import { noop } from '../base/noop.ts'
 import { SerialQueue } from '../base/queue.ts'
 
 /**
- * One deed at a time, in the order asked for. What a deed throws ends the queue and reaches
- * `failed`: a step that could not be journaled must not be followed by another.
+ * Runs tasks one at a time, in order. The first error stops the queue and is passed to `onFatal`,
+ * because no step may follow one that could not be journaled.
  */
 export class Queue {
   readonly #queue = new SerialQueue()
   #closed = false
-  #broken: { readonly error: unknown } | null = null
-  readonly #failed: (error: unknown) => void
+  #failure: { readonly error: unknown } | null = null
+  readonly #onFatal: (error: unknown) => void
 
-  constructor(failed: (error: unknown) => void) {
-    this.#failed = failed
+  constructor(onFatal: (error: unknown) => void) {
+    this.#onFatal = onFatal
   }
 
-  /**
-   * Resolves with the deed's result; rejects with what it threw, which `failed` hears as well, or
-   * with what ended the queue before.
-   */
-  async add<T>(deed: () => Promise<T>): Promise<T> {
+  /** Resolves to the task's result. Rejects with its error, or the one that stopped the queue. */
+  async add<T>(task: () => Promise<T>): Promise<T> {
     return await this.#queue.run(async () => {
-      if (this.#broken !== null) throw this.#broken.error
+      if (this.#failure !== null) throw this.#failure.error
       try {
-        return await deed()
+        return await task()
       } catch (error) {
-        this.#break(error)
+        this.#fail(error)
         throw error
       }
     })
   }
 
-  /** The same for a deed nobody waits for. */
-  push(deed: () => Promise<void>): void {
+  /** Queues a task without waiting for it. */
+  push(task: () => Promise<void>): void {
     if (this.#closed) return
-    // `failed` has heard of it.
-    this.add(deed).catch(noop)
+    // The error has been passed to `onFatal`.
+    this.add(task).catch(noop)
   }
 
-  /** Takes nothing new and waits for what is under way. */
+  /** Ignores further `push` calls and waits for pending tasks. */
   async close(): Promise<void> {
     this.#closed = true
     await this.#queue.idle()
   }
 
-  #break(error: unknown): void {
-    this.#broken = { error }
-    if (!this.#closed) this.#failed(error)
+  #fail(error: unknown): void {
+    this.#failure = { error }
+    if (!this.#closed) this.#onFatal(error)
   }
 }

@@ -1,3 +1,4 @@
+/** Describes releases that are waiting for an earlier rollout to end. */
 import { equal } from '../base/bytes.ts'
 import { behindText } from '../rollout/decide/behind.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
@@ -6,24 +7,24 @@ import { toName } from '../trust/names.ts'
 import type { Shown } from './shown.ts'
 import type { QueuedView } from './views.ts'
 
-/** The rollout that a release waits for, in words; null if it waits for none. */
+/** Describes the rollout that a release is queued behind; null if it is not queued. */
 export function queueText({ moment, decision }: Shown, { id }: KnownRelease): string | null {
   const isQueued = decision?.view.queued.some((other) => equal(other, id)) ?? false
   const live = decision?.view.release ?? null
-  const before = isQueued && live !== null ? releaseOf(moment.believed, live) : null
-  if (decision === null || before === null) return null
-  return behindText(before, decision.memory, moment.nowMs)
+  const blocking = isQueued && live !== null ? releaseOf(moment.believed, live) : null
+  if (decision === null || blocking === null) return null
+  return behindText(blocking, decision.memory, moment.nowMs)
 }
 
-/** What starts when the rollout under way has ended: the newest, as others are passed over. */
-export function queuedView(shown: Shown): QueuedView | null {
-  const { decision, moment, state } = shown
+/** The newest queued release. Older ones will be skipped. */
+export function queuedView(snapshot: Shown): QueuedView | null {
+  const { decision, moment, state } = snapshot
   const id = decision?.view.queued.at(-1) ?? null
   const known = id === null ? null : releaseOf(moment.believed, id)
-  const text = known === null ? null : queueText(shown, known)
+  const text = known === null ? null : queueText(snapshot, known)
   if (known === null || text === null) return null
   const release = toName(known.id)
-  // its operator took it out of its turn
+  // The operator applied it out of turn.
   if ([state.pointer?.release, state.op?.release].includes(release)) return null
   return { release, label: known.body.label, text }
 }

@@ -8,15 +8,15 @@ import { bucketOf, rateBucketOf, Sketch } from '../rollout/gate/sketch.ts'
 import type { MetricSpec } from '../rollout/plan/extras.ts'
 import * as json from '../records/json-format.ts'
 
-/** One number that the app reported of itself. */
+/** One metric value reported by the app. */
 export interface Reading {
-  /** z32 name of the release that said it. */
+  /** The z32 id of the reporting release. */
   readonly release: string
   readonly name: string
   readonly value: number
 }
 
-/** What one release said of one metric within a span. */
+/** The aggregated readings of one metric within a span. */
 interface Tally {
   readonly sketch: Sketch
   /** Sum of the readings, in thousandths; for rates. */
@@ -29,16 +29,18 @@ interface Span {
   readonly tallies: Map<string, Tally>
 }
 
-/** A day in hours, and what a rollout cuts between them. */
+/** Enough for a day of hourly spans plus those started by rollouts. */
 const spansMax = 64
-/** Readings are counted in thousandths: an app says 12.5 ms, and a share of errors. */
+/**
+ * Readings are stored as integer thousandths, to allow values such as 12.5 ms or an error ratio.
+ */
 const scale = 1_000
-const mostReading = 2 ** 42
+const maxReading = 2 ** 42
 
 /**
- * What the app of this node reported before a release and since: sketches by span of time, in one
- * file, so that a daemon that starts anew still knows how the node fared before. Nothing of it
- * leaves the node but one small number for each metric that a policy lists (docs/gate.md §2).
+ * The app's metrics before and after an upgrade, as sketches per time span. They are saved to a
+ * file so that the baseline survives a daemon restart. Only one bucket number per metric listed in
+ * the policy leaves the node.
  */
 export class Readings {
   readonly #disk: Disk
@@ -46,18 +48,18 @@ export class Readings {
   readonly #path: string
   #spans: Span[]
 
-  private constructor(disk: Disk, log: Log, at: { path: string; spans: Span[] }) {
+  private constructor(disk: Disk, log: Log, file: { path: string; spans: Span[] }) {
     this.#disk = disk
     this.#log = log
-    this.#path = at.path
-    this.#spans = at.spans
+    this.#path = file.path
+    this.#spans = file.spans
   }
 
-  /** A file that cannot be read is as none: then this node has no data from before. */
+  /** An unreadable file is logged and treated as empty. */
   static async open(disk: Disk, log: Log, path: string): Promise<Readings> {
     try {
       const bytes = await disk.read(path)
-      return new Readings(disk, log, { path, spans: bytes === null ? [] : spansIn(toText(bytes)) })
+      return new Readings(disk, log, { path, spans: bytes === null ? [] : decodeSpans(toText(bytes)) })
     } catch (error) {
       if (!isOtaError(error)) throw error
       log('readings-unread', { path })
@@ -65,58 +67,60 @@ export class Readings {
     }
   }
 
-  /** Takes a reading in; what is below nothing or beyond reason is none. */
+  /** Records a reading. Negative or excessively large values are ignored. */
   add({ release, name, value }: Reading, nowMs: number): void {
-    const whole = Math.round(value * scale)
-    if (!(whole >= 0 && whole <= mostReading)) return
+    const scaled = Math.round(value * scale)
+    if (!(scaled >= 0 && scaled <= maxReading)) return
     const last = this.#spans.at(-1)
     const isOpen = last?.release === release && nowMs < last.fromMs + HOUR
-    const span = isOpen ? last : this.#begin(Math.max(nowMs, last?.fromMs ?? 0), release)
+    const span = isOpen ? last : this.#startSpan(Math.max(nowMs, last?.fromMs ?? 0), release)
     const tally = span.tallies.get(name) ?? { sketch: new Sketch(), sum: 0 }
-    tally.sketch.add(whole)
-    tally.sum += whole
+    tally.sketch.add(scaled)
+    tally.sum += scaled
     span.tallies.set(name, tally)
   }
 
-  /** This node has enrolled: what comes from now on is after, and what was before is kept. */
+  /** Starts a new span at enrolment and saves the baseline. */
   async cut(atMs: number): Promise<void> {
     const last = this.#spans.at(-1)
     if (last === undefined) return
-    this.#begin(atMs, last.release)
+    this.#startSpan(atMs, last.release)
     try {
-      await this.#disk.writeDurable(this.#path, fromText(textOf(this.#spans)))
+      await this.#disk.writeDurable(this.#path, fromText(encodeSpans(this.#spans)))
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.#log('readings-not-kept', { path: this.#path, code: error.code })
     }
   }
 
-  /** The metrics of a policy here: since the enrolment at `sinceMs`, beside before; null: none. */
+  /**
+   * Compares each metric since the enrolment at `sinceMs` with its baseline; null without specs.
+   */
   measure(
     specs: readonly MetricSpec[],
     { running, sinceMs }: { readonly running: string; readonly sinceMs: number }
   ): Measured | null {
     if (specs.length === 0) return null
     const earlier = this.#spans.filter(({ fromMs }) => fromMs < sinceMs)
-    const old = earlier.at(-1)?.release
-    const was = earlier.filter(({ release }) => release === old)
-    const is = this.#spans.filter((one) => one.fromMs >= sinceMs && one.release === running)
-    const buckets = specs.map((spec) => bucket(spec, joined(was, spec.name), joined(is, spec.name)))
+    const baselineRelease = earlier.at(-1)?.release
+    const baseline = earlier.filter(({ release }) => release === baselineRelease)
+    const current = this.#spans.filter((entry) => entry.fromMs >= sinceMs && entry.release === running)
+    const buckets = specs.map((spec) => bucket(spec, mergeTallies(baseline, spec.name), mergeTallies(current, spec.name)))
     const before = buckets.reduce<number>(
-      (mask, one, i) => mask | (one === undefined ? 0 : 1 << i),
+      (mask, entry, i) => mask | (entry === undefined ? 0 : 1 << i),
       0
     )
     return { before, buckets }
   }
 
-  #begin(fromMs: number, release: string): Span {
+  #startSpan(fromMs: number, release: string): Span {
     const span = { fromMs, release, tallies: new Map<string, Tally>() }
     this.#spans = [...this.#spans.slice(1 - spansMax), span]
     return span
   }
 }
 
-/** The oldest enrolment whose figures are not said yet; without one everything lies before. */
+/** Time of the oldest enrolment with unreported metrics; `Infinity` if there is none. */
 export function measuredSinceMs({ runs }: RolloutMemory): number {
   const open = Object.values(runs).flatMap(({ mine }) =>
     mine.filter(({ dataMask = 0, metrics, over }) => dataMask > 0 && !metrics && !over)
@@ -124,12 +128,12 @@ export function measuredSinceMs({ runs }: RolloutMemory): number {
   return Math.min(Infinity, ...open.map(({ enrolMs }) => enrolMs))
 }
 
-/** How often this node enrolled, said or not. */
+/** The number of this node's enrolments, published or not. */
 export function enrolments({ runs }: RolloutMemory): number {
   return Object.values(runs).reduce((all, { mine }) => all + mine.length, 0)
 }
 
-function joined(spans: readonly Span[], name: string): Tally {
+function mergeTallies(spans: readonly Span[], name: string): Tally {
   const all: Tally = { sketch: new Sketch(), sum: 0 }
   for (const { tallies } of spans) {
     const tally = tallies.get(name)
@@ -140,7 +144,9 @@ function joined(spans: readonly Span[], name: string): Tally {
   return all
 }
 
-/** Latency is judged where it hurts, other numbers in the middle, a rate by all of its readings. */
+/**
+ * Compares latency at the 95th percentile, rates by their mean, and other metrics at the median.
+ */
 function bucket(
   { kind, bad, denMin }: MetricSpec,
   before: Tally,
@@ -161,7 +167,7 @@ const storedTally = json.tuple(
 /** For each span: start time, release and tallies. */
 const fileFormat = json.array(json.tuple(json.number, json.string, json.array(storedTally)))
 
-function textOf(spans: readonly Span[]): string {
+function encodeSpans(spans: readonly Span[]): string {
   return json.stringify(
     fileFormat,
     spans.map(({ fromMs, release, tallies }) => [
@@ -172,7 +178,7 @@ function textOf(spans: readonly Span[]): string {
   )
 }
 
-function spansIn(text: string): Span[] {
+function decodeSpans(text: string): Span[] {
   return json.parse(fileFormat, text, 'the readings').map(([fromMs, release, all]) => ({
     fromMs,
     release,

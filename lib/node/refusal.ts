@@ -1,68 +1,68 @@
+/** Determines whether `apply` is refused, and what an approved release still waits for. */
 import type { Code } from '../base/codes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { ConditionView, WhyView } from './views.ts'
 
-/** What the conditions do not say apart. */
+/** Context that the conditions alone do not provide. */
 export interface Standing {
-  /** Level `notify`, here or in the release: nothing is installed, whatever its turn. */
+  /** The node or the release has level `notify`, so nothing is installed. */
   readonly tellsOnly: boolean
-  /** `apply --now`: it waits for no rollout before it either. */
+  /** `apply --now`, which also skips the rollout queue. */
   readonly now?: boolean
 }
 
 /**
- * The coded refusal of an operator's `apply`, or null if the release will start by itself: of the
- * conditions that are not met, the first that neither the operator's word nor time answers. Its
- * place, a bake, the gate and a window are waited for and refuse nothing.
+ * The error for the first unmet condition that neither approval nor waiting resolves, or null.
+ * Waiting for a turn, a bake, the gate or a window is not an error.
  */
-export function refusalOf(why: WhyView, standing: Standing): OtaError | null {
+export function refusalOf(why: WhyView, context: Standing): OtaError | null {
   for (const condition of why.conditions) {
     if (condition.ok !== false) continue
-    const code = codeOf(condition, standing)
-    if (code !== null) return refuse(why, code, condition.text)
+    const code = refusalCode(condition, context)
+    if (code !== null) return refusalError(why, code, condition.text)
   }
   return null
 }
 
-/** Conditions that an operator's yes answers, each way of saying it. */
-const answered = {
+/** The conditions that `apply` and each of its options disregard. */
+const waivedConditions = {
   always: ['level', 'consent', 'ready', 'space'],
   now: ['queue', 'place', 'shadow', 'gate', 'jitter'],
   skipWindow: ['window']
 } as const satisfies Record<string, readonly string[]>
 
-/** What a release still waits for after a yes, in words; null: it starts as soon as it is here. */
+/** Describes what an approved release still waits for; null if it starts once downloaded. */
 export function waitsFor(
   why: WhyView,
-  how: { readonly now: boolean; readonly skipWindow: boolean }
+  options: { readonly now: boolean; readonly skipWindow: boolean }
 ): string | null {
-  const done: readonly string[] = [
-    ...answered.always,
-    ...(how.now ? answered.now : []),
-    ...(how.skipWindow ? answered.skipWindow : [])
+  const waived: readonly string[] = [
+    ...waivedConditions.always,
+    ...(options.now ? waivedConditions.now : []),
+    ...(options.skipWindow ? waivedConditions.skipWindow : [])
   ]
-  return why.conditions.find(({ id, ok }) => ok === false && !done.includes(id))?.text ?? null
+  return why.conditions.find(({ id, ok }) => ok === false && !waived.includes(id))?.text ?? null
 }
 
-function refuse({ release, label }: WhyView, code: Code, text: string): OtaError {
+function refusalError({ release, label }: WhyView, code: Code, text: string): OtaError {
   const name = release === null ? 'the release' : `release ${release.slice(0, 8)}`
   return new OtaError(code, `${name} may not start here: ${text}`, {
     hint:
       code === 'QUEUED'
-        ? 'it is taken here before its turn, and counted nowhere, by: ota-node apply --now'
+        ? 'to install it before its turn, without reporting the result, run: ota-node apply --now'
         : 'see: ota-node why',
     facts: { release, label }
   })
 }
 
-/** A condition that can fail in several ways says itself which it was. */
-function codeOf({ id, code }: ConditionView, standing: Standing): Code | null {
-  if (id === 'level') return standing.tellsOnly ? 'HELD' : null
-  if (id === 'queue' && standing.now === true) return null
+/** A condition that can fail in several ways carries its own code. */
+function refusalCode({ id, code }: ConditionView, context: Standing): Code | null {
+  if (id === 'level') return context.tellsOnly ? 'HELD' : null
+  if (id === 'queue' && context.now === true) return null
   return code ?? codes[id] ?? null
 }
 
-/** By the id of the condition; those that are not here end by themselves. */
+/** Error codes by condition id. Unlisted conditions resolve with time. */
 const codes: Readonly<Record<string, Code>> = {
   trust: 'TRUST_UNSETTLED',
   signatures: 'THRESHOLD_NOT_MET',

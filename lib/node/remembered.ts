@@ -1,3 +1,4 @@
+/** The upgrade results that a node persists, and how each cutover step updates them. */
 import { isAgain } from '../cutover/edges/op.ts'
 import { whyOf, type Reason } from '../cutover/reasons.ts'
 import type { Report } from '../cutover/commands.ts'
@@ -6,64 +7,64 @@ import type { Verdicts } from '../cutover/state.ts'
 import type { Cause } from '../records/evidence/evidence.ts'
 import type { Restarted } from '../rollout/decide/input.ts'
 
-/** This node as a treated one: since when, and how it fares. */
+/** This node's result as a treated node in a rollout. */
 export interface Treatment {
-  /** z32 name. */
+  /** The z32 release id. */
   readonly release: string
   readonly resume: number
-  /** When the new version took charge, or failed before it could. */
+  /** When the new version became active, or failed before that. */
   readonly startedMs: number
   readonly state: 'running' | 'failed'
   readonly cause: Cause
-  /** Failed attempts so far; those the host is to blame for are none. */
+  /** Failed attempts, excluding those caused by the host. */
   readonly tries: number
 }
 
-/** What the conductor remembers beside journal and pointer; each field is a note of the journal. */
+/** State beyond the cutover state machine's own. Each field is stored as a journal note. */
 export interface Remembered {
   readonly treatment: Treatment | null
-  /** Starts of each release, the newest eight releases. */
+  /** Number of handovers for each of the last eight releases. */
   readonly attempts: Readonly<Record<string, number>>
-  /** Releases whose cores lie in our store. */
+  /** Releases whose cores are in the local store. */
   readonly cores: readonly string[]
-  /** Releases an operator said yes to. */
+  /** Releases approved with `apply`. */
   readonly applied: readonly string[]
-  /** What the last rehearsal that came to an end found. */
+  /** Results of the last finished rehearsal. */
   readonly checks: Checks | null
-  /** What the last turn that was for a shadow alone found. */
+  /** Result of the last shadow-only turn. */
   readonly shadowed: ShadowFound | null
-  /** The last time this node started anew what it runs, as a control of a rollout. */
+  /** The last control restart. */
   readonly restarted: Restart | null
 }
 
-/** A restart by the upgrade machine, told by its op. */
+/** A control restart, identified by its op number. */
 export interface Restart extends Restarted {
   readonly op: number
 }
 
-/** For the evidence of the first shadows (docs/gate.md). */
+/** A shadow result to be published as evidence. */
 export interface ShadowFound {
-  /** z32 name. */
+  /** The z32 release id. */
   readonly release: string
   readonly resume: number
   readonly result: 'ok' | 'fail' | 'unable'
   readonly cause: Cause
 }
 
-/** Answers of a rehearsal; `unavailable` is no pass: this machine could not look. */
+/** Rehearsal results. `unavailable` means that the check could not run; it is not a pass. */
 export interface Checks extends Verdicts {
-  /** z32 name. */
+  /** The z32 release id. */
   readonly release: string
 }
 
-/** Edges of the upgrade machine that this page reads (docs/node.md). */
+/** Edge numbers of the cutover state machine. */
 const CUTOVER = 13
 const TRIAL = 15
 const attemptsKept = 8
 
 /**
- * What is remembered after a step: a new version beside the old is one more attempt, its taking
- * charge begins the treatment, and a report ends it one way or the other.
+ * Applies a cutover step: a handover counts as an attempt, a trial begins the treatment, and a
+ * report records its result.
  */
 export function afterStep(
   before: Remembered,
@@ -82,9 +83,9 @@ export function afterStep(
     if (line.edge === CUTOVER) {
       after = { ...after, attempts: countAttempt(after.attempts, release) }
     }
-    // A first install is outside the plan: there is nothing it could be compared with.
+    // A first install is not a treatment, since it has no baseline.
     if (line.edge === TRIAL && from !== null) {
-      const tries = triesOf(after, release)
+      const tries = failedTries(after, release)
       const resume = now.resumeOf(release)
       const running = {
         release,
@@ -109,18 +110,18 @@ export function afterStep(
   return applied.length === after.applied.length ? after : { ...after, applied }
 }
 
-/** It failed like a new version would, or is as it was by no fault of its own. */
+/** Records an uncommitted control restart: `failed` if the app was at fault, otherwise `kept`. */
 function afterRestart(
   before: Remembered,
   { op, result, reason }: Report,
   nowMs: number
 ): Remembered {
   if (result === 'committed') return before
-  const held = before.restarted?.op === op ? before.restarted : null
+  const existing = before.restarted?.op === op ? before.restarted : null
   const hasFailed = result === 'failed' && reason !== null && whyOf(reason) === 'own'
-  const atMs = held?.atMs ?? nowMs
+  const atMs = existing?.atMs ?? nowMs
   if (hasFailed) {
-    return { ...before, restarted: { op, atMs, state: 'failed', cause: causeOf(reason) } }
+    return { ...before, restarted: { op, atMs, state: 'failed', cause: evidenceCause(reason) } }
   }
   return { ...before, restarted: { op, atMs, state: 'kept', cause: 'none' } }
 }
@@ -130,24 +131,24 @@ function afterReport(
   { release, result, reason }: Report,
   now: { readonly ms: number; readonly resumeOf: (release: string) => number }
 ): Remembered {
-  // A shadow is no treatment, and neither is one that could not be made.
+  // A commit leaves the treatment running, and a shadow or block is not a treatment.
   if (result === 'committed' || result === 'shadowed' || result === 'blocked') return before
   const isOwn = result === 'failed' && reason !== null && whyOf(reason) === 'own'
-  const held = before.treatment?.release === release ? before.treatment : null
+  const existing = before.treatment?.release === release ? before.treatment : null
   if (!isOwn) {
-    if (held === null) return before
-    const stays = result !== 'undone' && held.tries > 0
-    return { ...before, treatment: stays ? failedBefore(held, reason) : null }
+    if (existing === null) return before
+    const keepsFailure = result !== 'undone' && existing.tries > 0
+    return { ...before, treatment: keepsFailure ? restoreFailure(existing, reason) : null }
   }
   return {
     ...before,
     treatment: {
       release,
-      resume: held?.resume ?? now.resumeOf(release),
-      startedMs: held?.startedMs ?? now.ms,
+      resume: existing?.resume ?? now.resumeOf(release),
+      startedMs: existing?.startedMs ?? now.ms,
       state: 'failed',
-      cause: causeOf(reason),
-      tries: triesOf(before, release) + 1
+      cause: evidenceCause(reason),
+      tries: failedTries(before, release) + 1
     }
   }
 }
@@ -156,31 +157,28 @@ function afterRehearsal(before: Remembered, { release, verdicts }: Report): Reme
   return verdicts === null ? before : { ...before, checks: { release, ...verdicts } }
 }
 
-/**
- * A shadow passed, failed by the fault of the release, or could not be looked at; one that was
- * broken off by people or by another release found nothing.
- */
+/** Records a shadow as passed, failed or unable to run. A cancelled one has no result. */
 function afterShadow(
   before: Remembered,
   { release, result, reason, verdicts }: Report,
   resumeOf: (release: string) => number
 ): Remembered {
   if (result !== 'shadowed' && result !== 'blocked') return before
-  const why = reason === null ? null : whyOf(reason)
-  if (reason !== null && why !== 'own' && why !== 'host') return before
+  const kind = reason === null ? null : whyOf(reason)
+  if (reason !== null && kind !== 'own' && kind !== 'host') return before
   const hasPassed = reason === null && result === 'shadowed' && verdicts?.shadow === 'pass'
-  const found = why === 'own' ? 'fail' : hasPassed ? 'ok' : 'unable'
-  const cause = reason !== null && why === 'own' ? causeOf(reason) : 'none'
-  return { ...before, shadowed: { release, resume: resumeOf(release), result: found, cause } }
+  const outcome = kind === 'own' ? 'fail' : hasPassed ? 'ok' : 'unable'
+  const cause = reason !== null && kind === 'own' ? evidenceCause(reason) : 'none'
+  return { ...before, shadowed: { release, resume: resumeOf(release), result: outcome, cause } }
 }
 
-/** A retry that ended by no fault of the release: the try before it failed all the same. */
-function failedBefore(held: Treatment, reason: Report['reason']): Treatment {
-  if (held.state === 'failed') return held
-  return { ...held, state: 'failed', cause: reason === null ? 'taken-back' : causeOf(reason) }
+/** Restores the earlier failure when a retry ends through no fault of the release. */
+function restoreFailure(existing: Treatment, reason: Report['reason']): Treatment {
+  if (existing.state === 'failed') return existing
+  return { ...existing, state: 'failed', cause: reason === null ? 'taken-back' : evidenceCause(reason) }
 }
 
-function triesOf({ treatment }: Remembered, release: string): number {
+function failedTries({ treatment }: Remembered, release: string): number {
   return treatment?.release === release ? treatment.tries : 0
 }
 
@@ -191,7 +189,7 @@ function countAttempt(attempts: Remembered['attempts'], release: string): Rememb
 }
 
 const CRASHES: readonly Reason[] = ['exit', 'crash-loop', 'rehearsal-loop']
-const ILLNESSES: readonly Reason[] = [
+const HEALTH_FAILURES: readonly Reason[] = [
   'health',
   'start-timeout',
   'stop-timeout',
@@ -202,11 +200,11 @@ const ILLNESSES: readonly Reason[] = [
 ]
 const MIGRATIONS: readonly Reason[] = ['migrate', 'check', 'kind-lost']
 
-/** How a reason of the upgrade machine reads in an outcome. */
-function causeOf(reason: Reason): Cause {
+/** Maps a cutover failure reason to the cause published in evidence. */
+function evidenceCause(reason: Reason): Cause {
   if (CRASHES.includes(reason)) return 'crash-loop'
   if (MIGRATIONS.includes(reason)) return 'migration'
   if (reason === 'phone-home') return 'egress'
   if (reason === 'shadow-write') return 'shadow'
-  return ILLNESSES.includes(reason) ? 'health' : 'taken-back'
+  return HEALTH_FAILURES.includes(reason) ? 'health' : 'taken-back'
 }

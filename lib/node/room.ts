@@ -1,50 +1,50 @@
 import { SECOND } from '../base/units.ts'
 import type { Hands } from './hands.ts'
 
-/** Full disks are looked at so often: what a state would take has to be measured for it. */
-const lookEveryMs = 30 * SECOND
+/** Polling is throttled because it measures the size of the app's state. */
+const pollIntervalMs = 30 * SECOND
 
 export interface RoomParts {
   readonly hands: Pick<Hands, 'state' | 'step'>
-  /** What the disk lacks for a release, in words; "": there is room. */
+  /** Describes the disk space shortfall for a release; empty if there is none. */
   readonly roomText: (release: string) => Promise<string>
 }
 
 /**
- * Releases that found no room on the disk. Each would be tried again after half an hour or later;
- * here the disk is looked at meanwhile, so that who frees some need not wait. Only a disk that was
- * seen too full and then was not counts: what fails although there is room keeps its delays.
+ * Retries releases quarantined for lack of disk space as soon as space is freed, instead of after
+ * half an hour or more. A shortfall must have been observed first, so a release that fails despite
+ * free space keeps its normal backoff.
  */
 export class Room {
-  readonly #parts: RoomParts
-  #lacks: ReadonlyMap<string, string> = new Map()
-  #lookedMs = -Infinity
+  readonly #deps: RoomParts
+  #shortfalls: ReadonlyMap<string, string> = new Map()
+  #lastPollMs = -Infinity
 
-  constructor(parts: RoomParts) {
-    this.#parts = parts
+  constructor(deps: RoomParts) {
+    this.#deps = deps
   }
 
-  /** What the disk lacks, by the name of the release. */
+  /** Descriptions of the shortfalls, by release id. */
   get lacks(): ReadonlyMap<string, string> {
-    return this.#lacks
+    return this.#shortfalls
   }
 
-  /** Within the queue only. */
+  /** Must run on the queue. */
   async look(steadyMs: number): Promise<void> {
-    const { hands, roomText } = this.#parts
-    const waiting = hands.state.quarantine
+    const { hands: executor, roomText: describeShortfall } = this.#deps
+    const waiting = executor.state.quarantine
       .filter(({ active, why, code }) => active && why === 'host' && code === 'disk')
       .map(({ release }) => release)
-    const isNew = waiting.some((release) => !this.#lacks.has(release))
-    if (!isNew && steadyMs - this.#lookedMs < lookEveryMs) return
-    this.#lookedMs = steadyMs
-    const before = this.#lacks
-    const lacks = new Map<string, string>()
+    const isNew = waiting.some((release) => !this.#shortfalls.has(release))
+    if (!isNew && steadyMs - this.#lastPollMs < pollIntervalMs) return
+    this.#lastPollMs = steadyMs
+    const before = this.#shortfalls
+    const shortfalls = new Map<string, string>()
     for (const release of waiting) {
-      const text = await roomText(release)
-      if (text !== '') lacks.set(release, text)
-      else if (before.has(release)) await hands.step({ tag: 'retry', release, room: true })
+      const text = await describeShortfall(release)
+      if (text !== '') shortfalls.set(release, text)
+      else if (before.has(release)) await executor.step({ tag: 'retry', release, room: true })
     }
-    this.#lacks = lacks
+    this.#shortfalls = shortfalls
   }
 }

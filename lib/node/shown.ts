@@ -9,7 +9,7 @@ import type { Remembered } from './remembered.ts'
 import type { EraView, FetchView } from './views.ts'
 import type { Unfit, Words } from './operator/words.ts'
 
-/** Everything that is shown, gathered by the conductor at one moment. */
+/** The node state from which `status` and `why` are built. */
 export interface Shown {
   readonly options: NodeOptions
   readonly moment: Moment
@@ -21,21 +21,20 @@ export interface Shown {
   readonly launcher: LauncherView
   readonly wire: Pick<NodeParts['wire'], 'peers' | 'address'>
   readonly member: boolean
-  /** Slots that two keys claim: nobody speaks for them. */
+  /** Number of slots claimed by two keys, whose evidence is not counted. */
   readonly doubled: number
   readonly alarms: readonly string[]
-  /** Bytes that come in now; null: none do. */
+  /** Progress of the current download, or null. */
   readonly coming: FetchView | null
-  /** What the disk lacks, by the name of the release. */
+  /** Descriptions of disk space shortfalls, by release id. */
   readonly lacks: ReadonlyMap<string, string>
-  /** Absent: nobody looked. */
   readonly eras?: readonly EraView[]
-  /** Of the state in use; absent: nobody looked. */
+  /** Digest of the live state generation, if it was read. */
   readonly stateDigest?: string | null
 }
 
-/** Level `notify`, here or in the release: nothing is installed, whatever its turn. */
+/** Whether the node or the release has level `notify`, which prevents installation. */
 export function tellsOnly({ moment, options }: Shown, id: Bytes): boolean {
-  const asked = rolloutsOf(moment.believed).get(toHex(id))?.policy.how.level
-  return options.level === 'notify' || asked === 'notify'
+  const releaseLevel = rolloutsOf(moment.believed).get(toHex(id))?.policy.how.level
+  return options.level === 'notify' || releaseLevel === 'notify'
 }

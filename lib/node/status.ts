@@ -20,39 +20,39 @@ import type { Remembered } from './remembered.ts'
 import type { Shown } from './shown.ts'
 import type { AppView, FreshnessView, ReleaseView, RolloutStatus, StatusView } from './views.ts'
 
-/** `status` as a value; nothing of it is computed for show only. */
-export function statusOf(shown: Shown): StatusView {
-  const { options, moment, state, remembered, decision, launcher, wire, words } = shown
+/** Builds the result of `ota-node status`. */
+export function statusOf(snapshot: Shown): StatusView {
+  const { options, moment, state, remembered: persisted, decision, launcher, wire, words: overrides } = snapshot
   const { believed } = moment
   const { op, pointer } = state
   const release = (name: string | null | undefined) => releaseView(believed, name ?? null)
-  const alarms = alarmsOf(shown)
+  const alarms = alarmCodes(snapshot)
   return {
     network: toName(options.network),
     name: believed.trust?.body.name ?? null,
     node: toName(options.pair.key),
-    member: shown.member,
+    member: snapshot.member,
     state: op?.state ?? 'idle',
     channel: options.channel,
     level: options.level,
     held: state.held,
-    hold: state.held ? (words.hold ?? { untilMs: null, reason: '' }) : null,
-    pinned: words.pinned,
-    skipped: words.skipped,
-    labels: words.labels,
+    hold: state.held ? (overrides.hold ?? { untilMs: null, reason: '' }) : null,
+    pinned: overrides.pinned,
+    skipped: overrides.skipped,
+    labels: overrides.labels,
     running: release(pointer?.release),
     previous: release(pointer?.prev?.release),
     next: op?.release === pointer?.release ? null : release(op?.release),
-    fetch: shown.coming,
+    fetch: snapshot.coming,
     gen: pointer?.gen ?? null,
-    stateDigest: shown.stateDigest ?? null,
+    stateDigest: snapshot.stateDigest ?? null,
     wayBack: pointer?.prev?.back ?? null,
     rehearsal: op?.verdicts ?? null,
     app: appView(launcher, state, moment.nowMs),
-    treatment: treatmentView(remembered),
-    restarted: restartedView(remembered),
+    treatment: treatmentView(persisted),
+    restarted: restartedView(persisted),
     rollout: decision === null ? null : rolloutView(moment, decision),
-    queued: queuedView(shown),
+    queued: queuedView(snapshot),
     quarantine: state.quarantine
       .filter(({ active }) => active)
       .map(({ release: name, why, code, nextMs }) => ({
@@ -60,17 +60,17 @@ export function statusOf(shown: Shown): StatusView {
         why,
         code: codeOf(code),
         reason: code,
-        ...(shown.lacks.has(name) && { text: shown.lacks.get(name) ?? '' }),
+        ...(snapshot.lacks.has(name) && { text: snapshot.lacks.get(name) ?? '' }),
         retryMs: nextMs
       })),
-    attempts: Object.entries(remembered.attempts).map(([name, count]) => ({
+    attempts: Object.entries(persisted.attempts).map(([name, count]) => ({
       release: name,
       count
     })),
     trust: trustView(believed),
     freshness: freshnessView(moment),
-    worst: worstOf([...alarms, ...statesOf(shown)]),
-    eras: shown.eras ?? [],
+    worst: mostSevere([...alarms, ...conditionCodes(snapshot)]),
+    eras: snapshot.eras ?? [],
     peers: wire.peers().length,
     clockSkewMs: moment.clockSkewMs,
     daemon: options.daemon,
@@ -83,7 +83,7 @@ export function statusOf(shown: Shown): StatusView {
 function releaseView(believed: Believed, name: string | null): ReleaseView | null {
   if (name === null) return null
   const known = releaseOf(believed, fromName(name))
-  // What runs here may be older than anything that is still believed.
+  // The installed release may predate every retained statement.
   if (known === null) return { release: name, label: '', epoch: 0, seq: 0 }
   const { label, epoch, seq } = known.body
   return { release: name, label, epoch, seq }
@@ -110,13 +110,13 @@ function appView(
     pid: slot.pid,
     restarts: slot.exits.length,
     lost: traffic.a.lost + traffic.b.lost + (hold?.lost ?? 0),
-    health: healthOf(state, nowMs),
+    health: appHealth(state, nowMs),
     says: slot.word?.status || null
   }
 }
 
-/** What a probe, an exit or a start told last of the app in charge. */
-function healthOf({ slots, live }: State, nowMs: number): NonNullable<AppView['health']> {
+/** The active process's health, from its latest probe, exit or start. */
+function appHealth({ slots, live }: State, nowMs: number): NonNullable<AppView['health']> {
   const slot = slots[live]
   const { status = 'down', exits = [] } = slot ?? {}
   if (isCrashLoop(exits) && nowMs - (exits.at(-1) ?? 0) < MINUTE) return 'failing'
@@ -150,7 +150,7 @@ function trustView({ trust, fork }: Believed): StatusView['trust'] {
   return { version, expiresMs, forked: fork.length > 0 }
 }
 
-/** Without beacons nothing but the expiry of the trust says how old news may be. */
+/** Without beacons, only the trust's expiry bounds freshness. */
 function freshnessView({ believed, pool, nowMs }: Moment): FreshnessView {
   const fresh = pool.freshness(nowMs)
   const claim = pool.claim(nowMs)
@@ -166,7 +166,7 @@ function freshnessView({ believed, pool, nowMs }: Moment): FreshnessView {
   }
 }
 
-function alarmsOf({ moment, alarms, doubled }: Shown): readonly string[] {
+function alarmCodes({ moment, alarms, doubled: slotClashes }: Shown): readonly string[] {
   const { believed, nowMs, clockSkewMs } = moment
   const codes = new Set(alarms)
   if (believed.fork.length > 0) codes.add('TRUST_FORK')
@@ -175,15 +175,15 @@ function alarmsOf({ moment, alarms, doubled }: Shown): readonly string[] {
   if (believed.releases.some((known) => equalNumbers(believed, known).length > 0)) {
     codes.add('EQUIVOCATION')
   }
-  if (doubled > 0) codes.add('SLOT_CLASH')
-  // Ahead of the others, its own reports and votes are ignored long before it holds.
-  const isUnheard = clockSkewMs !== null && clockSkewMs < -aheadMsMax
-  if (isUnheard || isClockOff(clockSkewMs)) codes.add('CLOCK_SKEW')
+  if (slotClashes > 0) codes.add('SLOT_CLASH')
+  // Peers ignore evidence from a fast clock well before the skew is large enough to block upgrades.
+  const isTooFarAhead = clockSkewMs !== null && clockSkewMs < -aheadMsMax
+  if (isTooFarAhead || isClockOff(clockSkewMs)) codes.add('CLOCK_SKEW')
   return [...codes]
 }
 
-/** States that are nobody's fault and yet an answer to "is all well". */
-function statesOf({ moment, state, decision }: Shown): readonly Code[] {
+/** Codes of conditions that affect the exit status even without an alarm. */
+function conditionCodes({ moment, state, decision }: Shown): readonly Code[] {
   const { believed, pool, nowMs } = moment
   const codes: Code[] = []
   if (believed.trust === null) codes.push('TRUST_UNSETTLED')
@@ -193,13 +193,13 @@ function statesOf({ moment, state, decision }: Shown): readonly Code[] {
   const claim = pool.claim(nowMs)
   if (claim?.majority === true) codes.push(claim.code)
   if (state.fault !== null) codes.push('JOURNAL_DAMAGED')
-  const health = state.pointer === null ? 'well' : healthOf(state, nowMs)
+  const health = state.pointer === null ? 'well' : appHealth(state, nowMs)
   if (health === 'failing') codes.push('CRASH_LOOP')
   if (health === 'unwell') codes.push('HEALTH_FAILED')
   if (state.held) codes.push('HELD')
-  const lacks = state.quarantine.filter(({ active, why }) => active && why === 'host')
+  const hostFailures = state.quarantine.filter(({ active, why }) => active && why === 'host')
   for (const code of ['disk', 'denied'] as const) {
-    if (lacks.some((one) => one.code === code)) codes.push(codeOf(code))
+    if (hostFailures.some((entry) => entry.code === code)) codes.push(codeOf(code))
   }
   const phase = decision?.view.phase
   if (phase === 'halted' || phase === 'pending-halt') codes.push('HALTED')
@@ -212,15 +212,15 @@ function statesOf({ moment, state, decision }: Shown): readonly Code[] {
   return codes
 }
 
-/** Exit numbers of `status`, the worst first. */
+/** Exit codes of `status`, most severe first. */
 const worstFirst: readonly number[] = [40, 22, 20, 12, 13, 30, 17]
 
-function worstOf(codes: readonly string[]): Code | null {
-  for (const number of worstFirst) {
-    const found = codes.find((code): code is Code => isCode(code) && EXIT[code] === number)
+function mostSevere(codes: readonly string[]): Code | null {
+  for (const exitCode of worstFirst) {
+    const found = codes.find((code): code is Code => isCode(code) && EXIT[code] === exitCode)
     if (found !== undefined) return found
   }
-  // The others that end with 1 are faults of peers.
+  // The other codes with exit status 1 are caused by peers.
   return codes.includes('PROTOCOL_RANGE') ? 'PROTOCOL_RANGE' : null
 }
 

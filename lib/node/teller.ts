@@ -4,7 +4,7 @@ import type { Log } from '../base/ports.ts'
 
 export type Listener = (event: string, facts: Facts) => void
 
-/** Events for whoever listens and for the log, and the alarms that were raised in this process. */
+/** Publishes events to the log and to listeners, and remembers the alarms raised. */
 export class Teller {
   readonly #log: Log
   readonly #alarms = new Set<Code>()
@@ -14,24 +14,24 @@ export class Teller {
     this.#log = log
   }
 
-  /** Codes of what happened and is not over by itself, in the order it happened. */
+  /** Codes of the alarms raised with `alarm`, oldest first. */
   get alarms(): readonly Code[] {
     return [...this.#alarms]
   }
 
   tell(event: string, facts: Facts): void {
     this.#log(event, facts)
-    for (const fn of this.#listeners) fn(event, facts)
+    for (const listener of this.#listeners) listener(event, facts)
   }
 
-  /** Tells an alarm that stays until a person has looked. */
+  /** Raises an alarm that stays active until the daemon restarts. */
   alarm(code: Code, text: string): void {
     this.#alarms.add(code)
     this.tell('alarm', { code, text })
   }
 
-  onEvent(fn: Listener): () => void {
-    this.#listeners.add(fn)
-    return () => this.#listeners.delete(fn)
+  onEvent(listener: Listener): () => void {
+    this.#listeners.add(listener)
+    return () => this.#listeners.delete(listener)
   }
 }

@@ -16,12 +16,11 @@ import { toName } from '../trust/names.ts'
 import type { Guarded } from './guards.ts'
 import type { FetchView } from './views.ts'
 
-/** How far a fetch is, is told so often. */
-const tellEveryMs = SECOND
-/** This machine cannot build it, or nobody has the source now: the built tree is taken (S52). */
-const notHereCodes = ['CANNOT_BUILD', 'NO_PEERS', 'TIMEOUT'] as const
-/** The source is not what was signed, or gives something else (S43, S52, S53). */
-const otherCodes = [
+const progressIntervalMs = SECOND
+/** Build errors after which the prebuilt tree is downloaded instead (S52). */
+const fallbackCodes = ['CANNOT_BUILD', 'NO_PEERS', 'TIMEOUT'] as const
+/** Errors meaning that the source or its output differs from what was signed (S43, S52, S53). */
+const mismatchCodes = [
   'BUILD_MISMATCH',
   'HASH_MISMATCH',
   'LENGTH_EXCEEDED',
@@ -34,106 +33,108 @@ export interface TreesPorts {
   readonly disk: Disk
   readonly log: Log
   readonly store: Pick<Store, 'fetchTree' | 'fetchCore' | 'blocks' | 'rebuild' | 'drop'>
-  /** Null: what carries its source is fetched built, as everything is. */
+  /** Null to always download prebuilt trees. */
   readonly builder: Pick<SourceBuilder, 'check' | 'build'> | null
   readonly machine: Pick<Machine, 'home'>
-  /** Other homes of this machine, whose trees are taken where they are what was signed. */
+  /** Other homes on this host, whose trees are copied if they verify. */
   readonly homes: readonly string[]
   readonly emit: (event: Event) => void
-  /** An event for whoever watches this node. */
+  /** Publishes a node event. */
   readonly tell: (event: string, facts: Facts) => void
-  /** The release of that name and its artifact for this machine, null if there is none. */
+  /** Looks up a release and its artifact for this platform. */
   readonly find: (
     name: string
   ) => { readonly known: KnownRelease; readonly artifact: Artifact } | null
-  /** Trees for this machine of all releases known here. */
+  /** This platform's artifacts of all known releases. */
   readonly known: () => readonly Artifact[]
-  /** Whether a release may come a step nearer now. */
+  /** Evaluates whether a release may proceed. */
   readonly judge: (name: string) => Guarded
 }
 
-/** A release that is to lie here, and what does already. */
-interface Wanted {
+/** The release to fetch and the versions already on disk. */
+interface FetchTarget {
   readonly known: KnownRelease
   readonly artifact: Artifact
   readonly versions: readonly string[]
 }
 
-/** Signers took it back; what only makes it wait, as a brake, does not undo a fetch. */
-function isLost(judged: Guarded): boolean {
+/**
+ * Whether the release was halted or lost its quorum. A delay such as a brake keeps the download.
+ */
+function isWithdrawn(result: Guarded): boolean {
   return (
-    judged.tag === 'halted' || (judged.tag === 'withhold' && judged.code === 'THRESHOLD_NOT_MET')
+    result.tag === 'halted' || (result.tag === 'withhold' && result.code === 'THRESHOLD_NOT_MET')
   )
 }
 
-/** Who must still say yes to it may take days: its bytes come meanwhile, and stay unused. */
-function mayCome(judged: Guarded): boolean {
-  if (judged.tag === 'confirmed') return true
-  return judged.tag === 'withhold' && ['VOTE_NOT_MET', 'NOT_ENDORSED'].includes(judged.code)
+/** Votes and endorsements can take days, so downloading does not wait for them. */
+function mayDownload(result: Guarded): boolean {
+  if (result.tag === 'confirmed') return true
+  return result.tag === 'withhold' && ['VOTE_NOT_MET', 'NOT_ENDORSED'].includes(result.code)
 }
 
 /**
- * The bytes of releases: fetched beside whatever runs, and made whole again afterwards so that this
- * node seeds. Nothing here can fail an upgrade but the fetch itself.
+ * Downloads, copies or builds release trees, and rebuilds their cores for seeding. A seeding
+ * failure never fails an upgrade.
  */
 export class Trees {
-  readonly #ports: TreesPorts
+  readonly #deps: TreesPorts
   readonly #stop = new AbortController()
   readonly #seeding = new Set<string>()
   readonly #opened: Promise<void>
   #open: () => void = () => undefined
   #work: Promise<void>
-  #coming: FetchView | null = null
+  #download: FetchView | null = null
 
-  constructor(ports: TreesPorts) {
-    this.#ports = ports
+  constructor(deps: TreesPorts) {
+    this.#deps = deps
     this.#opened = new Promise((resolve) => {
       this.#open = resolve
     })
     this.#work = this.#opened
   }
 
-  /** The bytes that come in now; null: none do. */
+  /** Progress of the current download, or null. */
   get coming(): FetchView | null {
-    return this.#coming
+    return this.#download
   }
 
-  /** The store is open: what recovery asked for before that is done from here on. */
+  /** Starts the work requested so far. Call it once the store is open. */
   open(): void {
     this.#open()
   }
 
-  /** Performs a `fetch`; answers `fetched`, `no-source` or `failed`. */
+  /** Executes a `fetch` command and emits `fetched`, `no-source` or `failed`. */
   fetch(op: number, release: string): void {
     this.#fetch(op, release).catch((error: unknown) => this.#fail(op, error))
   }
 
-  /** Makes the tree core of an installed release whole, in the background, once at a time. */
+  /** Rebuilds a release's tree core in the background, one release at a time. */
   seed(release: string): void {
-    const found = this.#ports.find(release)
+    const found = this.#deps.find(release)
     if (found === null || this.#seeding.has(release) || this.#stop.signal.aborted) return
     this.#seeding.add(release)
     const { artifact } = found
     this.#work = this.#work.then(async () => {
       if (this.#stop.signal.aborted) return
       try {
-        const tree = this.#ports.machine.home.tree(release)
-        const result = await this.#ports.store.rebuild(artifact, tree)
-        this.#ports.log('seeding', { release, result })
+        const tree = this.#deps.machine.home.tree(release)
+        const result = await this.#deps.store.rebuild(artifact, tree)
+        this.#deps.log('seeding', { release, result })
       } catch (error) {
         if (!isOtaError(error)) throw error
-        this.#ports.log('seed-failed', { release, code: error.code, message: error.message })
+        this.#deps.log('seed-failed', { release, code: error.code, message: error.message })
       } finally {
         this.#seeding.delete(release)
       }
     })
   }
 
-  /** Frees the cores of releases that nothing needs any more; what a kept one shares stays. */
+  /** Frees the cores of `releases`, except those shared with `keep`. */
   drop(releases: readonly string[], keep: readonly string[]): void {
     const coresOf = (names: readonly string[]): CoreRef[] =>
       names.flatMap((name) => {
-        const found = this.#ports.find(name)
+        const found = this.#deps.find(name)
         const { tree, patch } = found?.artifact ?? { tree: null, patch: null }
         const source = found?.known.body.source?.core ?? null
         return [tree, patch, source].filter((ref) => ref !== null)
@@ -142,7 +143,7 @@ export class Trees {
     for (const ref of coresOf(releases)) {
       if (kept.some(({ key }) => equal(key, ref.key))) continue
       this.#work = this.#work.then(async () => {
-        if (!this.#stop.signal.aborted) await this.#ports.store.drop(ref)
+        if (!this.#stop.signal.aborted) await this.#deps.store.drop(ref)
       })
     }
   }
@@ -156,71 +157,70 @@ export class Trees {
   async #fetch(op: number, release: string): Promise<void> {
     await this.#opened
     this.#stop.signal.throwIfAborted()
-    const found = this.#ports.find(release)
-    // S19: counted again before the bytes are unpacked. Dropped, not quarantined: the decision
-    // wants it again when nothing stands against it any more.
-    if (found === null || !mayCome(this.#ports.judge(release))) {
-      this.#ports.emit({ tag: 'failed', op, reason: 'held' })
+    const found = this.#deps.find(release)
+    // Recheck before unpacking (S19). The op is dropped without quarantine, so the release is
+    // requested again once nothing blocks it.
+    if (found === null || !mayDownload(this.#deps.judge(release))) {
+      this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
-    const { home } = this.#ports.machine
-    const names = await this.#ports.disk.list(`${home.path}/versions`)
+    const { home } = this.#deps.machine
+    const names = await this.#deps.disk.list(`${home.path}/versions`)
     const versions = names.filter(isReleaseName)
-    // What was installed once lies here still; `verify` hashes it again.
-    if (!versions.includes(release)) await this.#inTime(op, release, { ...found, versions })
-    // A fetch takes hours: what lost its quorum meanwhile is not put among the versions.
-    if (isLost(this.#ports.judge(release))) {
-      this.#ports.emit({ tag: 'failed', op, reason: 'held' })
+    // Reuse a tree that is still on disk; `verify` hashes it again.
+    if (!versions.includes(release)) await this.#obtainWithDeadline(op, release, { ...found, versions })
+    // A fetch can take hours, during which the release may lose its quorum.
+    if (isWithdrawn(this.#deps.judge(release))) {
+      this.#deps.emit({ tag: 'failed', op, reason: 'held' })
       return
     }
-    this.#ports.log('fetched', { release: toName(found.known.id), op })
-    this.#ports.emit({ tag: 'fetched', op })
+    this.#deps.log('fetched', { release: toName(found.known.id), op })
+    this.#deps.emit({ tag: 'fetched', op })
   }
 
   /**
-   * A fetch ends at the deadline of the release and begins anew after a while: what came is kept,
-   * and sources are looked for afresh.
+   * Enforces the release's download deadline. A retry keeps the blocks and looks for new sources.
    */
-  async #inTime(op: number, release: string, wanted: Wanted): Promise<void> {
-    const { clock } = this.#ports
-    const { downloadMs } = wanted.known.body.policy.time
-    const late = new AbortController()
-    const cancel = clock.after(downloadMs, () => late.abort())
+  async #obtainWithDeadline(op: number, release: string, target: FetchTarget): Promise<void> {
+    const { clock } = this.#deps
+    const { downloadMs } = target.known.body.policy.time
+    const timeout = new AbortController()
+    const cancel = clock.after(downloadMs, () => timeout.abort())
     try {
-      await this.#bring(op, release, wanted, AbortSignal.any([this.#stop.signal, late.signal]))
+      await this.#obtain(op, release, target, AbortSignal.any([this.#stop.signal, timeout.signal]))
     } catch (error) {
-      if (!late.signal.aborted || this.#stop.signal.aborted) throw error
-      const text = `it was not here within ${downloadMs} ms`
+      if (!timeout.signal.aborted || this.#stop.signal.aborted) throw error
+      const text = `the download did not finish within ${downloadMs} ms`
       throw new OtaError('TIMEOUT', text, { cause: error })
     } finally {
       cancel()
-      this.#coming = null
+      this.#download = null
     }
   }
 
-  /** A fetch that a crash cut off left half a tree: it is made again from the blocks held. */
-  async #bring(op: number, release: string, wanted: Wanted, signal: AbortSignal): Promise<void> {
-    const { store, machine, tell } = this.#ports
+  /** Builds, copies or downloads the tree, after discarding any partial one left by a crash. */
+  async #obtain(op: number, release: string, target: FetchTarget, signal: AbortSignal): Promise<void> {
+    const { store, machine, tell: publish } = this.#deps
     const { home } = machine
     await home.discard(op)
-    if (await this.#isBuilt(op, release, wanted, signal)) return
+    if (await this.#tryBuild(op, release, target, signal)) return
     await home.discard(op)
-    if (await this.#isBeside(release, wanted, home.work(op))) return
-    const { bases, reuse } = this.#local(wanted.versions)
-    await store.fetchTree(wanted.artifact, {
+    if (await this.#tryCopy(release, target, home.work(op))) return
+    const { bases, reuse } = this.#localTrees(target.versions)
+    await store.fetchTree(target.artifact, {
       into: home.work(op),
       bases,
       reuse,
-      others: this.#ports.known(),
+      others: this.#deps.known(),
       signal,
-      onProgress: this.#teller(release),
-      onAlarm: ({ code, text }) => tell('alarm', { code, text })
+      onProgress: this.#progressReporter(release),
+      onAlarm: ({ code, text }) => publish('alarm', { code, text })
     })
   }
 
-  /** Another home of this machine has it: bytes come here once, and are checked each time. */
-  async #isBeside(release: string, { artifact }: Wanted, into: string): Promise<boolean> {
-    const { disk, homes, log } = this.#ports
+  /** Tries to copy and verify the tree from another home on this host. */
+  async #tryCopy(release: string, { artifact }: FetchTarget, into: string): Promise<boolean> {
+    const { disk, homes, log } = this.#deps
     for (const home of homes) {
       const from = `${home}/versions/${release}`
       try {
@@ -229,7 +229,7 @@ export class Trees {
         log('fetched-beside', { release, home })
         return true
       } catch (error) {
-        // What is wrong there is no reason against the release: it is fetched as ever.
+        // A bad copy is not the release's fault; try the next source.
         if (!isOtaError(error) || error.code === 'NO_SPACE') throw error
         log('not-taken-beside', { release, home, code: error.code, message: error.message })
       }
@@ -238,33 +238,32 @@ export class Trees {
   }
 
   /**
-   * The tree made from its source, where there is one and the operator wants that. A machine that
-   * cannot build, or gets no source, takes the tree as it was built (S52); what comes out other
-   * than signed is thrown, and never run.
+   * Tries to build the tree from source. Returns false if building is disabled or impossible here
+   * (S52). Throws if the output differs from the signed tree.
    */
-  async #isBuilt(
+  async #tryBuild(
     op: number,
     release: string,
-    wanted: Wanted,
+    target: FetchTarget,
     signal: AbortSignal
   ): Promise<boolean> {
-    const { builder, disk, store, machine, log } = this.#ports
-    const { source } = wanted.known.body
+    const { builder, disk, store, machine, log } = this.#deps
+    const { source } = target.known.body
     if (builder === null || source === null) return false
     const into = machine.home.work(op)
     const folder = `${into}.source`
     try {
       await builder.check()
-      await store.fetchCore(source.core, { signal, onProgress: this.#teller(release) })
+      await store.fetchCore(source.core, { signal, onProgress: this.#progressReporter(release) })
       const blocks = store.blocks(source.core)
-      const { artifact } = wanted
+      const { artifact } = target
       await builder.build({ source, artifact, blocks, folder, into, signal })
       log('built', { release, commit: source.commit })
       return true
     } catch (error) {
       if (!isOtaError(error)) throw error
-      if (otherCodes.some((code) => isOtaError(error, code))) throw this.#other(release, error)
-      if (notHereCodes.every((code) => !isOtaError(error, code))) throw error
+      if (mismatchCodes.some((code) => isOtaError(error, code))) throw this.#reportMismatch(release, error)
+      if (fallbackCodes.every((code) => !isOtaError(error, code))) throw error
       log('not-built', { release, code: error.code, message: error.message })
       return false
     } finally {
@@ -272,51 +271,51 @@ export class Trees {
     }
   }
 
-  /** The source, or what came of it, is not what was signed: both sides are told. */
-  #other(release: string, error: OtaError): OtaError {
+  /** Publishes an alarm with the expected and actual values, and returns the error to throw. */
+  #reportMismatch(release: string, error: OtaError): OtaError {
     const { have = null, need = null } = error.facts
     const text = error.message
-    this.#ports.tell('alarm', { code: error.code, text, release, have, need })
+    this.#deps.tell('alarm', { code: error.code, text, release, have, need })
     return new OtaError('BUILD_MISMATCH', text, { cause: error })
   }
 
-  /** Version folders by what their release signed; those of no known release give chunks only. */
-  #local(versions: readonly string[]): { bases: LocalTree[]; reuse: string[] } {
+  /** Local trees to reuse: known releases serve as patch bases, others only supply chunks. */
+  #localTrees(versions: readonly string[]): { bases: LocalTree[]; reuse: string[] } {
     const bases: LocalTree[] = []
     const reuse: string[] = []
     for (const name of versions) {
-      const folder = this.#ports.machine.home.tree(name)
-      const treeDigest = this.#ports.find(name)?.artifact.treeDigest
+      const folder = this.#deps.machine.home.tree(name)
+      const treeDigest = this.#deps.find(name)?.artifact.treeDigest
       if (treeDigest === undefined) reuse.push(folder)
       else bases.push({ folder, treeDigest })
     }
     return { bases, reuse }
   }
 
-  #teller(release: string): (progress: Progress) => void {
-    const { clock, tell } = this.#ports
-    let toldMs = -Infinity
+  #progressReporter(release: string): (progress: Progress) => void {
+    const { clock, tell: publish } = this.#deps
+    let lastReportMs = -Infinity
     return (progress) => {
       const { route, bytes, bytesNeeded, rate, peers, msLeft } = progress
-      this.#coming = { release, route, bytes, bytesNeeded, rate, peers, msLeft }
+      this.#download = { release, route, bytes, bytesNeeded, rate, peers, msLeft }
       const nowMs = clock.steadyMs()
-      const isOver = progress.blocksNeeded > 0 && progress.blocks === progress.blocksNeeded
-      if (nowMs - toldMs < tellEveryMs && !isOver) return
-      toldMs = nowMs
-      tell('progress', { release, ...progress })
+      const isComplete = progress.blocksNeeded > 0 && progress.blocks === progress.blocksNeeded
+      if (nowMs - lastReportMs < progressIntervalMs && !isComplete) return
+      lastReportMs = nowMs
+      publish('progress', { release, ...progress })
     }
   }
 
   #fail(op: number, error: unknown): void {
     if (this.#stop.signal.aborted) return
     if (!isOtaError(error)) throw error
-    this.#ports.log('fetch-failed', { op, code: error.code, message: error.message })
-    if (error.code === 'NO_SPACE') this.#ports.emit({ tag: 'failed', op, reason: 'disk' })
+    this.#deps.log('fetch-failed', { op, code: error.code, message: error.message })
+    if (error.code === 'NO_SPACE') this.#deps.emit({ tag: 'failed', op, reason: 'disk' })
     else if (error.code === 'NO_PERMISSION')
-      this.#ports.emit({ tag: 'failed', op, reason: 'denied' })
+      this.#deps.emit({ tag: 'failed', op, reason: 'denied' })
     else if (error.code === 'BUILD_MISMATCH')
-      this.#ports.emit({ tag: 'failed', op, reason: 'unreproducible' })
-    else if (error.code === 'BAD_TREE') this.#ports.emit({ tag: 'failed', op, reason: 'tree-rule' })
-    else this.#ports.emit({ tag: 'no-source', op })
+      this.#deps.emit({ tag: 'failed', op, reason: 'unreproducible' })
+    else if (error.code === 'BAD_TREE') this.#deps.emit({ tag: 'failed', op, reason: 'tree-rule' })
+    else this.#deps.emit({ tag: 'no-source', op })
   }
 }

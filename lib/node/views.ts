@@ -4,8 +4,8 @@ import type { EraPhase } from '../rollout/eras/step.ts'
 import type { EraDate } from '../rollout/eras/table.ts'
 
 /**
- * What a node says about itself, as plain JSON values: ids are whole z32 names, times unix
- * milliseconds. The same facts serve the terminal, `--json` and the library.
+ * The node's status as JSON, shared by the terminal output, `--json` and the library. Ids are full
+ * z32 strings and times are unix milliseconds. Field names in this file are public API.
  */
 export interface StatusView {
   readonly network: string
@@ -17,51 +17,51 @@ export interface StatusView {
   readonly channel: string
   readonly level: string
   readonly held: boolean
-  /** When the hold ends by itself (null: never) and why it was said; null: no hold. */
+  /** The hold's expiry (null: indefinite) and reason; null without a hold. */
   readonly hold: { readonly untilMs: number | null; readonly reason: string } | null
-  /** The only release that is taken, or null. */
+  /** The only release that may be installed, or null. */
   readonly pinned: string | null
-  /** Releases that are passed over. */
+  /** Releases that the operator chose to skip. */
   readonly skipped: readonly string[]
   readonly labels: Readonly<Record<string, string>>
   readonly running: ReleaseView | null
   readonly previous: ReleaseView | null
-  /** The release an upgrade is under way to. */
+  /** The target of the upgrade in progress. */
   readonly next: ReleaseView | null
-  /** Bytes that come in now; null: none do. Absent: an earlier daemon answers. */
+  /** The current download, or null. Omitted by older daemons. */
   readonly fetch?: FetchView | null
   /** Generation of the state in use. */
   readonly gen: string | null
   /**
-   * What its check found when that generation was made, in one hash: the same on all nodes that
-   * hold the same state. Null: the check gives no hashes, or the state began here.
+   * Hash of the state check's output when the generation was created; equal on nodes with equal
+   * state. Null if the check outputs no hashes or the state was never migrated.
    */
   readonly stateDigest: string | null
   /**
-   * How the previous version would be had again: `code`: at once, with the state as it is;
-   * `snapshot`: its state is made from what was written since; `none`: only with that left behind.
+   * How a rollback would treat the state. `code`: unchanged; `snapshot`: migrated down; `none`:
+   * newer data must be left behind.
    */
   readonly wayBack: 'code' | 'snapshot' | 'none' | null
-  /** What the rehearsal of the upgrade under way found; `unavailable` is never a pass. */
+  /** Rehearsal results of the upgrade in progress. `unavailable` is not a pass. */
   readonly rehearsal: { readonly shadow: string; readonly phoneHome: string } | null
   readonly app: AppView | null
-  /** This node as a treated one: since when the new version is in charge, and how it fares. */
+  /** When the new version became active on this node, and its result. */
   readonly treatment: TreatmentView | null
-  /** The last time it started anew what runs, as a control; `kept`: it could not, and goes on. */
+  /** The last control restart. State `kept` means that it was abandoned. */
   readonly restarted: RestartedView | null
   readonly rollout: RolloutStatus | null
-  /** Starts when that rollout has ended; null: none waits. Absent: an earlier daemon answers. */
+  /** The release queued behind that rollout, or null. Omitted by older daemons. */
   readonly queued?: QueuedView | null
   /**
-   * `code`: what happened, as `NO_SPACE`; `reason`: the same by its finer name in the journal;
-   * `retryMs`: when it is tried again by itself.
+   * `code`: an error code such as `NO_SPACE`; `reason`: the more specific journal reason;
+   * `retryMs`: time of the next automatic retry.
    */
   readonly quarantine: readonly {
     readonly release: string
     readonly why: string
     readonly code: string
     readonly reason?: string
-    /** What is missing, with figures; absent: the reason says it all. */
+    /** Details of a disk space shortfall. */
     readonly text?: string
     readonly retryMs: number | null
   }[]
@@ -73,66 +73,66 @@ export interface StatusView {
     readonly forked: boolean
   } | null
   readonly freshness: FreshnessView
-  /** The worst of what stands, in the order of the exit numbers of `status`; null: all is well. */
+  /** The most severe active problem, which sets the exit code of `status`; null if none. */
   readonly worst: Code | null
-  /** Eras that have begun or may begin, in their order. */
+  /** Active and upcoming eras, in order. */
   readonly eras: readonly EraView[]
   readonly peers: number
-  /** This clock against the median of the peers, in ms; null: too few peers. */
+  /** Clock offset from the median of the peers; null with too few peers. */
   readonly clockSkewMs: number | null
-  /** Version of the daemon that answers. */
+  /** The daemon's version. */
   readonly daemon: string
-  /** `HOST:PORT#KEY` for `--peers` of others; null while it is not known or not fixed. */
+  /** `HOST:PORT#KEY` for other nodes' `--peers`; null if unknown or not fixed. */
   readonly address: string | null
   readonly pids: { readonly daemon: number; readonly launcher: number }
-  /** Codes of alarms that stand, newest last. */
+  /** Active alarm codes, newest last. */
   readonly alarms: readonly string[]
 }
 
-/** How far the bytes of a release are. */
+/** Download progress. */
 export interface FetchView {
   readonly release: string
-  /** The way they come: `patch`, `chain`, `chunks`, `solid`; `index` while ways are compared. */
+  /** The strategy: `patch`, `chain`, `chunks` or `solid`; `index` while one is being chosen. */
   readonly route: string
-  /** Over the network, in this fetch, and how many it will be on this way. */
+  /** Bytes received in this fetch, out of `bytesNeeded` for this strategy. */
   readonly bytes: number
   readonly bytesNeeded: number
-  /** Bytes per second, over the last five. */
+  /** Bytes per second over the last five seconds. */
   readonly rate: number
   readonly peers: number
-  /** At that rate; null while nothing comes. */
+  /** Estimated time remaining; null while stalled. */
   readonly msLeft: number | null
 }
 
 export interface EraView {
   readonly name: string
   readonly phase: EraPhase
-  /** When it begins, or began; null: nobody has said yet. */
+  /** The activation date; null if not yet scheduled. */
   readonly date: EraDate | null
-  /** When it began here; null: it has not. */
+  /** When it was activated on this node, or null. */
   readonly begunMs: number | null
-  /** Its date is there, and this clock is too far off to be believed. */
+  /** The date has passed, but the local clock is too skewed to rely on. */
   readonly waitsForClock: boolean
-  /** By the release that runs here; null: nobody knows. */
+  /** Whether the running release supports it; null if unknown. */
   readonly supported: boolean | null
-  /** Share of the fleet that supports it, by weight, and how many nodes said so. */
+  /** Weighted share of the fleet that supports it. `voices` counts the reporting nodes. */
   readonly sharePpm: number
   readonly voices: number
-  /** What its date asks for; 0: it was forced. */
+  /** The share required for activation; 0 if forced. */
   readonly needPpm: number
 }
 
 export interface FreshnessView {
-  /** `none`: the trust lists no beacon, so that freshness is its expiry alone. */
+  /** `none`: the trust lists no beacon, so only its expiry applies. */
   readonly state: 'none' | 'fresh' | 'stale' | 'frozen' | 'expired'
-  /** Age of the newest beacon that counts; null: none, or none heard yet. */
+  /** Age of the newest valid beacon; null if none was received. */
   readonly ageMs: number | null
-  /** What beacons name and nobody gives. */
+  /** Statements that beacons announce but no peer provides. */
   readonly claim: {
     readonly code: string
     /** Labels of the beacons. */
     readonly by: readonly string[]
-    /** More than half of the listed beacons say so: nothing is installed meanwhile. */
+    /** Most listed beacons agree, which blocks installation. */
     readonly majority: boolean
     readonly trustVersion: number
   } | null
@@ -161,28 +161,28 @@ export interface AppView {
   readonly pid: number | null
   readonly restarts: number
   readonly lost: number
-  /** How it is; absent: an earlier daemon answers, which does not say. */
+  /** Omitted by older daemons. */
   readonly health?: 'starting' | 'well' | 'unwell' | 'failing' | 'down'
-  /** `STATUS` of its control stream, its own words; null: it says nothing. */
+  /** The `STATUS` text that the app sent on its control stream, or null. */
   readonly says?: string | null
 }
 
-/** What others than its signers say of a release; each null where nobody was asked. */
+/** Approvals other than signatures. Each is null if it does not apply. */
 export interface AssentView {
-  /** The first able nodes that tried it beside what they run. */
+  /** Results from the nodes that ran the release in a shadow. */
   readonly shadows: { readonly ok: number; readonly failed: number; readonly unable: number } | null
-  /** Votes of operators by weight, of all weight that may vote, and how they stand in words. */
+  /** Operator votes by weight. `of` is the total eligible weight. */
   readonly votes: {
     readonly yes: number
     readonly no: number
     readonly abstain: number
     readonly of: number
-    /** Later votes count for nothing; unix ms. */
+    /** The voting deadline. */
     readonly endMs: number
     readonly accepted: boolean
     readonly text: string
   } | null
-  /** The one key outside of the trust that must endorse it. */
+  /** The required endorsement by a key outside the trust. */
   readonly endorsement: { readonly given: boolean; readonly text: string } | null
 }
 
@@ -198,16 +198,16 @@ export interface RolloutStatus extends Partial<AssentView> {
   readonly good: number
   readonly failed: number
   readonly controls: number
-  /** Evidence value of "worse than tolerated"; 100 halts. */
+  /** The e-value for the release being worse than tolerated; 100 halts the rollout. */
   readonly e: number
   readonly reasons: readonly string[]
 }
 
-/** A newer release that waits for the end of a rollout; its bytes are not fetched before. */
+/** A newer release that is not downloaded until the current rollout ends. */
 export interface QueuedView {
   readonly release: string
   readonly label: string
-  /** Which rollout it waits for, and how long at least. */
+  /** Describes the blocking rollout and the minimum wait. */
   readonly text: string
 }
 
@@ -219,35 +219,35 @@ export interface WhyView {
   /** The id of the first condition that is not met. */
   readonly first: string | null
   readonly conditions: readonly ConditionView[]
-  /** Null where the release is not known here. */
+  /** Null if the release or its rollout order is unknown. */
   readonly place: PlaceView | null
   readonly nextAtMs: number | null
-  /** A newer release that waits behind this one; absent: none does, or one was asked for. */
+  /** A newer release queued behind this one. Omitted when a specific release was requested. */
   readonly queued?: QueuedView
-  /** What its operator can do, where waiting alone may not help. */
+  /** A suggested action when waiting may not be enough. */
   readonly hint?: string
 }
 
-/** A condition of a decision, or one that this machine adds. */
+/** A condition from the rollout decision or from local state. */
 export interface ConditionView extends Omit<Condition, 'id'> {
   readonly id: string
 }
 
-/** The place of this node in the order of a release, and what anybody needs to compute it again. */
+/** This node's position in a release's rollout order, with the data needed to verify it. */
 export interface PlaceView {
-  /** Share of the order that goes before, in ppm. */
+  /** Share of the fleet ahead of this node, in ppm. */
   readonly ppm: number
-  /** The place itself: eight bytes in hex. */
+  /** The raw position: eight bytes in hex. */
   readonly u: string
   /** Seed of the order, in hex. */
   readonly seed: string
   /** Reporting key of this node, in z32. */
   readonly nodeKey: string
-  /** One entry per drawer; null: none was named, and whoever drafted the release chose the seed. */
+  /** One entry per drawer; null if there are none and the release's author chose the seed. */
   readonly proof: readonly DrawView[] | null
 }
 
-/** One drawer's share in the seed: her value, and the way from it to the root in the trust. */
+/** One drawer's contribution to the seed, with its Merkle path to the root in the trust. */
 export interface DrawView {
   readonly label: string
   /** In z32; value, path and root in hex. */

@@ -19,155 +19,154 @@ import type { Shown } from './shown.ts'
 import type { ConditionView, FetchView, PlaceView, WhyView } from './views.ts'
 
 /**
- * `why` as a value: about the release the node would take next, or about another one, of which
- * only what stands against it by itself is said.
+ * Builds the result of `ota-node why`, by default for the next release. For any other release, only
+ * conditions independent of rollout progress are listed.
  */
-export function whyOf(shown: Shown, about: Bytes | null): WhyView {
-  const { decision, state } = shown
-  const { believed } = shown.moment
-  const id = about ?? decision?.about ?? null
-  if (decision === null || id === null) return whyNothing(believed)
+export function whyOf(snapshot: Shown, requested: Bytes | null): WhyView {
+  const { decision, state } = snapshot
+  const { believed } = snapshot.moment
+  const id = requested ?? decision?.about ?? null
+  if (decision === null || id === null) return explainNoRelease(believed)
   const release = toName(id)
   const known = releaseOf(believed, id)
   const label = known?.body.label ?? ''
   const isNext = decision.about !== null && equal(decision.about, id)
-  const judged = isNext ? decision.conditions : ownConditions(shown, known)
-  const said = quarantined(shown, release, judged)
-  const conditions = fetchedBy(shown, release, blockedBy(shown, release, said))
+  const evaluated = isNext ? decision.conditions : staticConditions(snapshot, known)
+  const detailed = withQuarantineDetails(snapshot, release, evaluated)
+  const conditions = withDownload(snapshot, release, withBlockReason(snapshot, release, detailed))
   const first = conditions.find(({ ok }) => ok === false) ?? null
   const isRunning = state.pointer?.release === release
-  const doing = isRunning ? 'running' : first === null ? 'ready' : 'waiting'
-  const tried = triedText(shown, release)
-  const queued = about === null ? queuedView(shown) : null
-  const reason = isRunning ? runningText(label, conditions) : (tried ?? first?.text ?? label)
+  const status = isRunning ? 'running' : first === null ? 'ready' : 'waiting'
+  const progress = progressText(snapshot, release)
+  const queued = requested === null ? queuedView(snapshot) : null
+  const reason = isRunning ? runningText(label, conditions) : (progress ?? first?.text ?? label)
   return {
     release,
     label,
-    state: doing,
-    sentence: `${doing}: ${reason}`,
+    state: status,
+    sentence: `${status}: ${reason}`,
     first: first?.id ?? null,
     conditions,
-    place: known === null ? null : placeView(shown, known),
+    place: known === null ? null : positionView(snapshot, known),
     nextAtMs: isNext ? decision.untilMs : null,
     ...(queued !== null && queued.release !== release && { queued }),
-    ...(doing === 'waiting' && hintFor(shown, first))
+    ...(status === 'waiting' && hintFor(snapshot, first))
   }
 }
 
-function hintFor(shown: Shown, first: ConditionView | null): Pick<WhyView, 'hint'> {
-  if (first?.code === 'TRUST_UNSETTLED') return { hint: byCheckpoint }
-  return isAlone(shown, first) ? { hint: byHand } : {}
+function hintFor(snapshot: Shown, first: ConditionView | null): Pick<WhyView, 'hint'> {
+  if (first?.code === 'TRUST_UNSETTLED') return { hint: checkpointHint }
+  return isWaitingWithoutPeers(snapshot, first) ? { hint: applyHint } : {}
 }
 
-/** Whoever hears no fleet waits for a turn that may never come. */
-function isAlone({ wire }: Shown, first: ConditionView | null): boolean {
-  return wire.peers().length === 0 && first !== null && turns.includes(first.id)
+/** A node without peers may wait for its turn forever. */
+function isWaitingWithoutPeers({ wire }: Shown, first: ConditionView | null): boolean {
+  return wire.peers().length === 0 && first !== null && turnConditions.includes(first.id)
 }
 
-const turns = ['queue', 'place', 'shadow', 'gate', 'jitter']
-const byHand = 'no peer is here; if none is to come, take it out of its turn: ota-node apply --now'
+const turnConditions = ['queue', 'place', 'shadow', 'gate', 'jitter']
+const applyHint = 'no peers are connected; if none are expected, install with: ota-node apply --now'
 
-const byCheckpoint =
-  'the whole join string, NETWORK@N:ID, needs one source only: run --network with it'
+const checkpointHint =
+  'pass the full join string, NETWORK@N:ID, to run --network; it needs only one source'
 
-/** What is done with a release past waiting. */
-const TRIED: Readonly<Partial<Record<string, string>>> = {
-  snapshot: 'its state is tried on a copy',
-  migrated: 'it is tried in a shadow, beside what runs',
-  shadow: 'it is tried in a shadow, beside what runs',
-  checked: 'it passed its trial beside what runs',
+/** Descriptions of the op states after `waiting`. */
+const PROGRESS_TEXT: Readonly<Partial<Record<string, string>>> = {
+  snapshot: 'testing the migration on a copy of the state',
+  migrated: 'testing it in a shadow alongside the running version',
+  shadow: 'testing it in a shadow alongside the running version',
+  checked: 'it passed its rehearsal',
   cutover: 'it is taking over'
 }
 
-function triedText({ state: { op } }: Shown, release: string): string | null {
-  return op?.release === release ? (TRIED[op.state] ?? null) : null
+function progressText({ state: { op } }: Shown, release: string): string | null {
+  return op?.release === release ? (PROGRESS_TEXT[op.state] ?? null) : null
 }
 
-/** Whose turn it is and whose bytes are not here starts all the same only when they are. */
-function fetchedBy(
-  { state: { op }, coming }: Shown,
+/** Adds an unmet `ready` condition while the release is being downloaded. */
+function withDownload(
+  { state: { op }, coming: download }: Shown,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
   if (op?.release !== release || op.state !== 'admitted') return conditions
-  const asked = op.tries === 1 ? 'once' : `${op.tries} times`
+  const attempts = op.tries === 1 ? 'once' : `${op.tries} times`
   const text =
-    op.tries === 0 || coming !== null
-      ? `its bytes are on their way${shareOf(coming)}`
-      : `nobody who can be reached has its bytes: asked ${asked}, and again soon`
-  const lacks = { id: 'ready', ok: false, text } as const
-  return [...conditions.filter(({ id }) => id !== 'ready'), lacks]
+    op.tries === 0 || download !== null
+      ? `downloading${percentText(download)}`
+      : `no reachable peer has the release: tried ${attempts}, retrying soon`
+  const notReady = { id: 'ready', ok: false, text } as const
+  return [...conditions.filter(({ id }) => id !== 'ready'), notReady]
 }
 
-function shareOf(coming: FetchView | null): string {
-  if (coming === null || coming.bytesNeeded === 0) return ''
-  return `, ${Math.floor((100 * coming.bytes) / coming.bytesNeeded)} % are here`
+function percentText(download: FetchView | null): string {
+  if (download === null || download.bytesNeeded === 0) return ''
+  return `, ${Math.floor((100 * download.bytes) / download.bytesNeeded)} % complete`
 }
 
-/** Why it is in quarantine, by its code; a disk that is too full is said with its figures. */
-function quarantined(
-  { lacks, state }: Shown,
+/** Adds the error code or the disk space shortfall to the quarantine condition. */
+function withQuarantineDetails(
+  { lacks: shortfalls, state }: Shown,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
-  const lacking = lacks.get(release)
-  const room = lacking && `${lacking}: it goes on by itself when there is room`
-  const told = state.quarantine.filter((one) => one.active && one.release === release)
-  return conditions.map((one) => {
-    if (one.id !== 'quarantine') return one
-    const found = told.find(({ why }) => one.text === `quarantined: ${why}`)
-    return { ...one, text: room ?? (found === undefined ? one.text : quarantineText(found)) }
+  const shortfall = shortfalls.get(release)
+  const spaceText = shortfall && `${shortfall}: the upgrade resumes when space is freed`
+  const entries = state.quarantine.filter((item) => item.active && item.release === release)
+  return conditions.map((item) => {
+    if (item.id !== 'quarantine') return item
+    const found = entries.find(({ why }) => item.text === `quarantined: ${why}`)
+    return { ...item, text: spaceText ?? (found === undefined ? item.text : quarantineText(found)) }
   })
 }
 
-/** A rehearsal that must be and cannot be here: the release waits, and says so (edge 27). */
-function blockedBy(
+/** Explains a release blocked by a missing required check or by its downtime (edge 27). */
+function withBlockReason(
   { state: { op } }: Shown,
   release: string,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
   if (op?.release !== release || op.state !== 'waiting') return conditions
-  if (op.reason === 'pause') return pausesTooLong(op, conditions)
+  if (op.reason === 'pause') return withDowntimeBlock(op, conditions)
   if (op.reason !== 'unavailable') return conditions
-  const lacks = [
+  const missing = [
     op.shadow === 'require' && op.verdicts?.shadow !== 'pass' ? 'a shadow' : null,
-    op.phoneHome === 'require' && op.verdicts?.phoneHome !== 'pass' ? 'a look at its network' : null
-  ].filter((one) => one !== null)
-  const what = lacks.length === 0 ? 'a rehearsal' : lacks.join(' and ')
-  const text = `${what} is required, but was skipped or inconclusive: see ota-node doctor`
-  return conditions.map((one) =>
-    one.id === 'shadow' ? { id: one.id, ok: false, text, code: 'NOT_ELIGIBLE' } : one
+    op.phoneHome === 'require' && op.verdicts?.phoneHome !== 'pass' ? 'a network check' : null
+  ].filter((item) => item !== null)
+  const checks = missing.length === 0 ? 'a rehearsal' : missing.join(' and ')
+  const text = `${checks} is required, but was skipped or inconclusive: see ota-node doctor`
+  return conditions.map((item) =>
+    item.id === 'shadow' ? { id: item.id, ok: false, text, code: 'NOT_ELIGIBLE' } : item
   )
 }
 
-/** It would serve nobody for longer than its own word allows: that is for a quiet hour. */
-function pausesTooLong(
+/** Explains that the expected downtime exceeds the release's limit. */
+function withDowntimeBlock(
   { pauseMs, maxPauseMs }: Pick<Op, 'pauseMs' | 'maxPauseMs'>,
   conditions: readonly ConditionView[]
 ): readonly ConditionView[] {
-  const [took, most] = [pauseMs, maxPauseMs ?? 0].map((ms) => `${(ms / SECOND).toFixed(1)} s`)
+  const [expected, limit] = [pauseMs, maxPauseMs ?? 0].map((ms) => `${(ms / SECOND).toFixed(1)} s`)
   const text =
-    `nobody would be served for ${took}, and it allows ${most} at most: ` +
-    'it waits for a maintenance window or `ota-node apply`'
-  return conditions.map((one) => (one.id === 'window' ? { id: one.id, ok: false, text } : one))
+    `expected downtime of ${expected} exceeds the limit of ${limit}: `
+  return conditions.map((item) => (item.id === 'window' ? { id: item.id, ok: false, text } : item))
 }
 
-function whyNothing(believed: Believed): WhyView {
+function explainNoRelease(believed: Believed): WhyView {
   const hasTrust = believed.trust !== null
   const sentence = hasTrust ? 'there is no release' : 'waiting for the first trust of the network'
   const none = { release: null, label: '', first: null, conditions: [], place: null }
   return { ...none, nextAtMs: null, state: 'waiting', sentence }
 }
 
-/** What has happened is never judged again: it stays, and says what it would lack today (S19). */
+/** An installed release keeps running after losing its quorum; the text notes this (S19). */
 function runningText(label: string, conditions: readonly ConditionView[]): string {
-  const short = conditions.find(({ id, ok }) => id === 'signatures' && ok === false)
-  return short === undefined
+  const unmet = conditions.find(({ id, ok }) => id === 'signatures' && ok === false)
+  return unmet === undefined
     ? label
-    : `${label}, which stays; installed again it needs more: ${short.text}`
+    : `${label}, which stays installed; reinstalling needs more signatures: ${unmet.text}`
 }
 
-/** Null while a named drawer's value is missing: nobody knows the order yet. */
+/** Null while a drawer's value is missing and the order is undetermined. */
 function seedOf(known: KnownRelease): Bytes | null {
   try {
     return releaseSeed(known)
@@ -178,10 +177,10 @@ function seedOf(known: KnownRelease): Bytes | null {
 }
 
 /**
- * Where this node stands in the order of a release, with all that is needed to compute it again:
- * the seed from the draw values, the place from seed and key (docs/gate.md, draws).
+ * This node's rollout position and its proof: the draw values determine the seed, and the seed and
+ * node key determine the position.
  */
-function placeView({ moment, options }: Shown, known: KnownRelease): PlaceView | null {
+function positionView({ moment, options }: Shown, known: KnownRelease): PlaceView | null {
   const seed = seedOf(known)
   if (seed === null) return null
   const u = placeOf(seed, options.pair.key)
@@ -205,84 +204,84 @@ function placeView({ moment, options }: Shown, known: KnownRelease): PlaceView |
   }
 }
 
-/** What stands against a release that is not the next one here. */
-function ownConditions(shown: Shown, known: KnownRelease | null): readonly ConditionView[] {
+/** The conditions for a release other than the next one. */
+function staticConditions(snapshot: Shown, known: KnownRelease | null): readonly ConditionView[] {
   if (known === null) return []
-  const { moment, decision, options, state } = shown
+  const { moment, decision, options, state } = snapshot
   const halted = decision?.halted.some((other) => equal(other, known.id)) ?? false
-  const near = { first: state.pointer === null, halted }
-  const said = standings(moment, judgedOf(moment.believed, known), near)
-  const of = (id: AgainstId): ConditionView => ({ id, ...(said[id] satisfies Answer) })
+  const context = { first: state.pointer === null, halted }
+  const results = standings(moment, judgedOf(moment.believed, known), context)
+  const condition = (id: AgainstId): ConditionView => ({ id, ...(results[id] satisfies Answer) })
   const offered = known.body.artifacts.map(({ platform }) => platform)
   const isOffered = offered.includes(options.platform)
   return [
-    of('trust'),
-    of('signatures'),
-    orderOf(shown, known),
-    of('equal'),
-    quarantineOf(shown, known),
-    of('abort'),
-    of('floor'),
-    of('pause'),
-    of('brake'),
-    queueOf(shown, known),
-    of('attestations'),
-    of('votes'),
-    of('endorsement'),
+    condition('trust'),
+    condition('signatures'),
+    orderCondition(snapshot, known),
+    condition('equal'),
+    quarantineCondition(snapshot, known),
+    condition('abort'),
+    condition('floor'),
+    condition('pause'),
+    condition('brake'),
+    queueCondition(snapshot, known),
+    condition('attestations'),
+    condition('votes'),
+    condition('endorsement'),
     { id: 'platform', ok: isOffered, text: `${options.platform}, offered: ${offered.join(', ')}` },
     { id: 'channel', ok: known.body.channel === options.channel, text: known.body.channel },
-    ...barriersOf(shown, known),
-    unfitOf(shown, known),
-    ...operatorConditions(shown, known)
+    ...barrierConditions(snapshot, known),
+    requirementsCondition(snapshot, known),
+    ...operatorConditions(snapshot, known)
   ]
 }
 
-function queueOf(shown: Shown, known: KnownRelease): ConditionView {
-  const text = queueText(shown, known)
+function queueCondition(snapshot: Shown, known: KnownRelease): ConditionView {
+  const text = queueText(snapshot, known)
   return { id: 'queue', ok: text === null, text: text ?? 'not queued' }
 }
 
-function barriersOf({ moment, state }: Shown, { body }: KnownRelease): readonly ConditionView[] {
+function barrierConditions({ moment, state }: Shown, { body }: KnownRelease): readonly ConditionView[] {
   const running = state.pointer === null ? null : fromName(state.pointer.release)
-  const said = waypoints({ believed: moment.believed, running }, body.policy)
+  const results = waypoints({ believed: moment.believed, running }, body.policy)
   return [
-    { id: 'barrier', ...said.barrier },
-    { id: 'dead-end', ...said['dead-end'] }
+    { id: 'barrier', ...results.barrier },
+    { id: 'dead-end', ...results['dead-end'] }
   ]
 }
 
-function unfitOf({ unfit }: Shown, { id }: KnownRelease): ConditionView {
+function requirementsCondition({ unfit }: Shown, { id }: KnownRelease): ConditionView {
   const name = toName(id)
   const found = unfit.find(({ release }) => release === name)
   return {
     id: 'requirements',
     ok: found === undefined,
-    text: found?.text ?? 'nothing is known to be lacking'
+    text: found?.text ?? 'no known unmet requirements'
   }
 }
 
 function operatorConditions(
-  { state, words }: Shown,
+  { state, words: overrides }: Shown,
   { id }: KnownRelease
 ): readonly ConditionView[] {
   const name = toName(id)
-  const isSkipped = words.skipped.includes(name)
-  const isPinned = words.pinned !== null && words.pinned !== name
+  const isSkipped = overrides.skipped.includes(name)
+  const isPinned = overrides.pinned !== null && overrides.pinned !== name
   const holdText = state.held ? 'held here' : isSkipped ? 'skipped' : 'no hold'
-  const pinText = words.pinned === null ? 'no pin' : `pinned to ${words.pinned.slice(0, 8)}`
+  const pinText = overrides.pinned === null ? 'no pin' : `pinned to ${overrides.pinned.slice(0, 8)}`
   return [
     { id: 'hold', ok: !state.held && !isSkipped, text: holdText },
     { id: 'pin', ok: !isPinned, text: pinText }
   ]
 }
 
-function orderOf({ moment, state }: Shown, known: KnownRelease): ConditionView {
+function orderCondition({ moment, state }: Shown, known: KnownRelease): ConditionView {
   const running = state.pointer && releaseOf(moment.believed, fromName(state.pointer.release))
   const isOlder = running ? compareOrder(known.body, running.body) < 0 : false
-  return { id: 'order', ok: !isOlder, text: isOlder ? 'older than what runs here' : 'not older' }
+  return { id: 'order', ok: !isOlder, text: isOlder ? 'older than the running release' : 'not older' }
 }
 
-function quarantineOf({ state }: Shown, { id }: KnownRelease): ConditionView {
+function quarantineCondition({ state }: Shown, { id }: KnownRelease): ConditionView {
   const name = toName(id)
   const found = state.quarantine.find(({ active, release }) => active && release === name)
   const text = found === undefined ? 'not quarantined' : quarantineText(found)

@@ -10,17 +10,17 @@ import type { Events } from './events.ts'
 import type { Memory } from './memory.ts'
 import type { EraInfo } from './subscription.ts'
 
-/** What eras are judged by at one moment. */
-interface Sight {
+/** Inputs for evaluating eras. */
+interface EraContext {
   readonly believed: Believed
   readonly pool: Pick<Pool, 'eraHeard' | 'seatOf'>
   readonly clockSkewMs: number | null
-  /** Peers were asked what they hold. */
+  /** The initial sync with peers has finished. */
   readonly isSettled: boolean
   readonly nowMs: number
 }
 
-/** Eras in a program that embeds the library: what begins is written down and told once. */
+/** Tracks eras for a subscription, persisting each change and emitting it once. */
 export class Eras {
   readonly #events: Events
   readonly #supported: readonly string[]
@@ -32,7 +32,7 @@ export class Eras {
     this.#supported = supported
   }
 
-  /** All that have begun or may begin, in that order. */
+  /** Active and upcoming eras, in order. */
   get list(): readonly EraInfo[] {
     return this.#states.map((state) => this.#describe(state))
   }
@@ -41,12 +41,12 @@ export class Eras {
     this.#counters[counter] = value
   }
 
-  /** Looks what has begun; what a decision needs of it, and when to look again (unix ms). */
+  /** Advances the eras. Returns the decision inputs and the time of the next update (unix ms). */
   look(
     memory: Memory,
-    sight: Sight
+    context: EraContext
   ): { readonly facts: EraFacts; readonly untilMs: number | null } {
-    const { believed, pool, clockSkewMs, isSettled, nowMs } = sight
+    const { believed, pool, clockSkewMs, isSettled, nowMs } = context
     const step = stepEras({
       plans: believed.trust === null ? null : erasOf(believed),
       memory: memory.value.eras,
@@ -59,22 +59,22 @@ export class Eras {
     const before = new Map(this.#states.map((state) => [state.plan.name, this.#describe(state)]))
     this.#states = step.eras
     for (const era of this.list) {
-      const was = before.get(era.name)
-      const isNews = was?.phase !== era.phase || was.date !== era.date
-      if (isNews) this.#events.emit({ tag: 'era', era })
+      const previous = before.get(era.name)
+      const hasChanged = previous?.phase !== era.phase || previous.date !== era.date
+      if (hasChanged) this.#events.emit({ tag: 'era', era })
     }
     return { facts: this.#facts(memory, nowMs), untilMs: step.untilMs }
   }
 
   #facts(memory: Memory, nowMs: number): EraFacts {
     const supports = (name: string): boolean => this.#supported.includes(name)
-    const open = this.#states.filter(({ phase }) => phase !== 'active')
-    const dates = open.flatMap(({ plan: { name, date } }) =>
+    const inactive = this.#states.filter(({ phase }) => phase !== 'active')
+    const dates = inactive.flatMap(({ plan: { name, date } }) =>
       date?.source === 'time' && date.atMs > nowMs && supports(name) ? [date.atMs] : []
     )
     return {
       bits: eraBitsOf(this.#states, memory.value.eras, { nowMs, supports }),
-      ahead: open.some(({ phase }) => phase !== 'cancelled' && phase !== 'lapsed'),
+      ahead: inactive.some(({ phase }) => phase !== 'cancelled' && phase !== 'lapsed'),
       active: this.#states.filter(({ phase }) => phase === 'active').map(({ plan }) => plan.name),
       nextMs: dates.length === 0 ? null : Math.min(...dates)
     }

@@ -1,70 +1,69 @@
 import { OtaError } from '../base/errors.ts'
 import type { SubscriptionEvent } from './subscription.ts'
 
-/** Events kept for an iteration that is slower than the network; the oldest go first. */
-const keptMax = 1_024
+/** Buffer limit for a slow iterator. The oldest events are dropped first. */
+const maxBuffered = 1_024
 
-/** Anything that says by its tag what it is. */
 interface Tagged {
   readonly tag: string
 }
-type Of<E extends Tagged, T> = Extract<E, { readonly tag: T }>
+type WithTag<E extends Tagged, T> = Extract<E, { readonly tag: T }>
 type Listener<E> = (event: E) => void
 
 /**
- * Brings events to listeners and to iterations. What happens before anybody iterates is kept, so
- * that the first iteration misses nothing; it begins with `subscribe`, later ones with themselves.
+ * Delivers events to listeners and async iterators. The first iterator also receives the events
+ * buffered since construction; later ones start from when they are created.
  */
 export class Events<E extends Tagged = SubscriptionEvent> {
   readonly #listeners = new Map<string, Set<Listener<E>>>()
-  readonly #queues = new Set<Queue<E>>()
-  /** Of the first iteration, from the beginning; null once it was handed out. */
-  #first: Queue<E> | null
+  readonly #queues = new Set<EventQueue<E>>()
+  /** Buffer for the first iterator; null once it has been handed out. */
+  #first: EventQueue<E> | null
   #ended = false
-  readonly #forget = (queue: Queue<E>): void => {
+  readonly #removeQueue = (queue: EventQueue<E>): void => {
     this.#queues.delete(queue)
   }
 
   constructor() {
-    this.#first = new Queue(this.#forget)
+    this.#first = new EventQueue(this.#removeQueue)
     this.#queues.add(this.#first)
   }
 
   emit(event: E): void {
     if (this.#ended) return
     for (const queue of this.#queues) queue.push(event)
-    for (const listener of this.#listeners.get(event.tag) ?? []) call(listener, event)
+    for (const listener of this.#listeners.get(event.tag) ?? []) callListener(listener, event)
   }
 
-  on<T extends E['tag']>(tag: T, listener: (event: Of<E, T>) => void): () => void {
-    // A wrapper of its own, so that one function given twice is called twice and ended apart.
-    const mine: Listener<E> = (event) => {
-      if (isOf(event, tag)) listener(event)
+  on<T extends E['tag']>(tag: T, listener: (event: WithTag<E, T>) => void): () => void {
+    // Wrap it, so that a function registered twice is called and removed independently.
+    const wrapper: Listener<E> = (event) => {
+      if (hasTag(event, tag)) listener(event)
     }
-    const all = this.#listeners.get(tag) ?? new Set()
-    this.#listeners.set(tag, all.add(mine))
+    const listeners = this.#listeners.get(tag) ?? new Set()
+    this.#listeners.set(tag, listeners.add(wrapper))
     return () => {
-      all.delete(mine)
+      listeners.delete(wrapper)
     }
   }
 
-  /** The next event with this tag. Rejects with `USAGE` when the end comes first, or its error. */
-  async once<T extends E['tag']>(tag: T): Promise<Of<E, T>> {
-    const queue = new Queue<E>(this.#forget)
+  /** The next event with this tag. If the stream ends first, rejects with its error or `USAGE`. */
+  async once<T extends E['tag']>(tag: T): Promise<WithTag<E, T>> {
+    const queue = new EventQueue<E>(this.#removeQueue)
     if (this.#ended) queue.end(null)
     else this.#queues.add(queue)
     try {
       for (;;) {
         const { value, done } = await queue.next()
-        if (done === true) throw new OtaError('USAGE', `it was closed before any "${tag}" came`)
-        if (isOf(value, tag)) return value
+        if (done === true) throw new OtaError('USAGE', `closed before a "${tag}" event was received`)
+        if (hasTag(value, tag)) return value
       }
     } finally {
       await queue.return()
     }
   }
 
-  /** No more events: iterations give what is left, then end, or throw `error` if there is one. */
+  /** Ends the stream. Iterators yield their buffered events, then finish or throw `error`. */
   end(error: unknown = null): void {
     this.#ended = true
     for (const queue of this.#queues) queue.end(error)
@@ -72,7 +71,7 @@ export class Events<E extends Tagged = SubscriptionEvent> {
   }
 
   iterate(): AsyncIterator<E, undefined> {
-    const queue = this.#first ?? new Queue(this.#forget)
+    const queue = this.#first ?? new EventQueue(this.#removeQueue)
     this.#first = null
     if (this.#ended) queue.end(null)
     else this.#queues.add(queue)
@@ -80,13 +79,13 @@ export class Events<E extends Tagged = SubscriptionEvent> {
   }
 }
 
-class Queue<E> implements AsyncIterator<E, undefined> {
-  readonly #kept: E[] = []
-  readonly #waiting: Waiting<E>[] = []
-  readonly #onReturn: (queue: Queue<E>) => void
+class EventQueue<E> implements AsyncIterator<E, undefined> {
+  readonly #buffer: E[] = []
+  readonly #waiting: PendingRead<E>[] = []
+  readonly #onReturn: (queue: EventQueue<E>) => void
   #ended: { readonly error: unknown } | null = null
 
-  constructor(onReturn: (queue: Queue<E>) => void) {
+  constructor(onReturn: (queue: EventQueue<E>) => void) {
     this.#onReturn = onReturn
   }
 
@@ -94,8 +93,8 @@ class Queue<E> implements AsyncIterator<E, undefined> {
     const waiting = this.#waiting.shift()
     if (waiting !== undefined) waiting.resolve({ done: false, value: event })
     else {
-      this.#kept.push(event)
-      if (this.#kept.length > keptMax) this.#kept.shift()
+      this.#buffer.push(event)
+      if (this.#buffer.length > maxBuffered) this.#buffer.shift()
     }
   }
 
@@ -108,37 +107,37 @@ class Queue<E> implements AsyncIterator<E, undefined> {
   }
 
   next(): Promise<IteratorResult<E, undefined>> {
-    const event = this.#kept.shift()
+    const event = this.#buffer.shift()
     if (event !== undefined) return Promise.resolve({ done: false, value: event })
     if (this.#ended === null) {
       return new Promise((resolve, reject) => this.#waiting.push({ resolve, reject }))
     }
     const { error } = this.#ended
-    // The error is told once; who asks again learns that it is over.
+    // Throw the error once; later calls report completion.
     this.#ended = { error: null }
     if (error !== null) return Promise.reject(error)
     return Promise.resolve({ done: true, value: undefined })
   }
 
   return(): Promise<IteratorResult<E, undefined>> {
-    this.#kept.length = 0
+    this.#buffer.length = 0
     this.end(null)
     this.#onReturn(this)
     return Promise.resolve({ done: true, value: undefined })
   }
 }
 
-interface Waiting<E> {
+interface PendingRead<E> {
   resolve(result: IteratorResult<E, undefined>): void
   reject(error: unknown): void
 }
 
-function isOf<E extends Tagged, T extends E['tag']>(event: E, tag: T): event is Of<E, T> {
+function hasTag<E extends Tagged, T extends E['tag']>(event: E, tag: T): event is WithTag<E, T> {
   return event.tag === tag
 }
 
-/** One listener that throws must not keep the others from hearing; its error is the app's own. */
-function call<E>(listener: Listener<E>, event: E): void {
+/** Rethrows a listener's error asynchronously, so that the other listeners still run. */
+function callListener<E>(listener: Listener<E>, event: E): void {
   try {
     listener(event)
   } catch (error) {

@@ -46,15 +46,15 @@ import type {
   SubscribeOptions
 } from './subscription.ts'
 
-/** Events in quick succession are looked at together. */
-const gatherMs = 200
-/** Windows and clocks move without an event. */
-const lookMs = MINUTE
-/** A turn whose bytes could not be had is told again. */
-const againMs = MINUTE
+/** Delay that coalesces a burst of events into one reconcile. */
+const debounceMs = 200
+/** Longest time between reconciles, since time alone can change a decision. */
+const maxIntervalMs = MINUTE
+/** Delay before `turn` is emitted again after a failed fetch. */
+const fetchRetryMs = MINUTE
 
-/** What is there once the subscription is open. */
-interface Parts {
+/** Components that exist once the subscription is open. */
+interface Components {
   readonly identity: Identity
   readonly memory: Memory
   readonly authority: Authority
@@ -66,40 +66,40 @@ interface Parts {
 }
 
 /**
- * A node that installs nothing: it takes in statements and evidence, decides as every node does,
- * and tells what it finds. With an invite it says how its program fares; without, it counts in no
- * measurement.
+ * The node behind a subscription. It replicates statements and evidence and makes the same rollout
+ * decisions as a daemon, but emits events instead of installing. It reports its results to the
+ * fleet only if it has an invite.
  */
 export class Follower extends Life {
-  readonly #machine: Machine
+  readonly #io: Machine
   readonly #options: SubscribeOptions
   readonly #platform: string
   readonly #events: Events
   readonly #firstInstall = new FirstInstallCheck()
-  readonly #teller: Teller
-  readonly #outlook: Outlook
-  readonly #peers: PeerTeller
+  readonly #decisionEvents: Teller
+  readonly #evidenceEvents: Outlook
+  readonly #peerEvents: PeerTeller
   readonly #eras: Eras
-  #parts: Parts | null = null
+  #components: Components | null = null
   #staged: Bytes | null = null
   #halted: readonly Bytes[] = []
-  readonly #next: Soonest
+  readonly #timer: Soonest
 
-  constructor(machine: Machine, options: SubscribeOptions, given: Given) {
+  constructor(io: Machine, options: SubscribeOptions, deps: Given) {
     super()
-    this.#machine = machine
+    this.#io = io
     this.#options = options
-    this.#platform = given.platform
-    this.#events = given.events
-    this.#teller = new Teller(given.events, given.platform)
-    this.#outlook = new Outlook(given.events, given.platform)
-    this.#peers = new PeerTeller(given.events)
-    this.#eras = new Eras(given.events, options.eras ?? [])
-    this.#next = new Soonest(machine.clock, () => this.#look())
+    this.#platform = deps.platform
+    this.#events = deps.events
+    this.#decisionEvents = new Teller(deps.events, deps.platform)
+    this.#evidenceEvents = new Outlook(deps.events, deps.platform)
+    this.#peerEvents = new PeerTeller(deps.events)
+    this.#eras = new Eras(deps.events, options.eras ?? [])
+    this.#timer = new Soonest(io.clock, () => this.#reconcile())
   }
 
   protected override async start(): Promise<void> {
-    const { clock, dice, disk, log } = this.#machine
+    const { clock, dice, disk, log } = this.#io
     const { folder, network, running, invite, slot } = this.#options
     for (const name of ['', '/trusted', '/pending']) await disk.makeFolder(folder + name, 0o700)
     const identity = await openIdentity({ disk, dice, nowMs: clock.wallMs() }, folder, {
@@ -114,10 +114,10 @@ export class Follower extends Life {
     const pool = new Pool(authority.believed, { channel: this.#channel, own: identity.pair.key })
     this.own(trackAuthority(pool, authority))
     const evidence = await this.#openEvidence(pool, memory)
-    const store = this.own(makeStore(this.#machine, this.#options))
+    const store = this.own(makeStore(this.#io, this.#options))
     await store.ready()
-    const known = { authority, pool, identity, running: () => memory.value.running }
-    const wire = this.own(makeWire(this.#machine, this.#options, known))
+    const replica = { authority, pool, identity, running: () => memory.value.running }
+    const wire = this.own(makeWire(this.#io, this.#options, replica))
     const { pair } = identity
     const said = await Said.open(disk, `${folder}/said`, {
       network: authority.believed.network,
@@ -130,15 +130,15 @@ export class Follower extends Life {
     const participant = new Participant({ authority, pool, said, wire, nodeKey: pair.key, persist })
     this.own(participant).republish()
     const search = new SearchTrigger(pool, wire)
-    this.#parts = { identity, memory, authority, pool, store, wire, participant, search }
-    this.own(this.#next)
-    await this.#connect(this.#parts)
-    this.#lookIn(0)
+    this.#components = { identity, memory, authority, pool, store, wire, participant, search }
+    this.own(this.#timer)
+    await this.#connect(this.#components)
+    this.#scheduleReconcile(0)
   }
 
-  /** Runs before any peer is heard, so that a brake keeps its original receipt time (S104). */
+  /** Runs before any peer connects, so that a brake keeps its original receipt time (S104). */
   async #openEvidence(pool: Pool, memory: Memory): Promise<EvidenceStore> {
-    const { clock, disk, log } = this.#machine
+    const { clock, disk, log } = this.#io
     const nowMs = clock.wallMs()
     const path = `${this.#options.folder}/evidence`
     const evidence = this.own(await EvidenceStore.open(disk, log, { path, pool, nowMs }))
@@ -147,11 +147,11 @@ export class Follower extends Life {
     return evidence
   }
 
-  async #connect({ authority, pool, store, wire }: Parts): Promise<void> {
+  async #connect({ authority, pool, store, wire }: Components): Promise<void> {
     const replication = new Replication(
-      { clock: this.#machine.clock, authority, pool, store, wire },
+      { clock: this.#io.clock, authority, pool, store, wire },
       {
-        onChange: () => this.#lookIn(gatherMs),
+        onChange: () => this.#scheduleReconcile(debounceMs),
         sourceName: (feed) => `feed ${toName(feed)}`,
         onFeedStatement: (feed, id) => this.#firstInstall.fromFeed(feed, id)
       }
@@ -161,7 +161,7 @@ export class Follower extends Life {
   }
 
   releases(): readonly ReleaseInfo[] {
-    if (this.#parts === null) return []
+    if (this.#components === null) return []
     return this.#admitted().map((known) => describe(known, this.#platform))
   }
 
@@ -171,93 +171,93 @@ export class Follower extends Life {
 
   count(counter: string, value: number): void {
     this.#eras.count(counter, value)
-    this.#lookIn(0)
+    this.#scheduleReconcile(0)
   }
 
-  /** False: exactly this was said before. Throws as `draftVote`. */
+  /** Returns false if it repeats the current vote. Throws as `draftVote`. */
   async vote(release: string, choice: Choice, reason: string): Promise<boolean> {
-    const { participant } = this.#open()
+    const { participant } = this.#requireOpen()
     return await participant.vote({ release: fromName(release), choice, reason }, this.#nowMs())
   }
 
   runs(): string | null {
-    return this.#parts?.memory.value.running ?? null
+    return this.#components?.memory.value.running ?? null
   }
 
   peers(): readonly PeerInfo[] {
-    return this.#parts === null ? [] : this.#parts.wire.peers().map(peerInfo)
+    return this.#components === null ? [] : this.#components.wire.peers().map(peerInfo)
   }
 
   params(): ParamsOf {
-    const held = this.#parts?.memory.value
-    return valuesOf(held?.params[held.running ?? ''])
+    const state = this.#components?.memory.value
+    return valuesOf(state?.params[state.running ?? ''])
   }
 
-  /** Neither speaks nor listens while `isAsleep`. */
-  async sleep(isAsleep: boolean): Promise<void> {
-    const { wire } = this.#open()
-    await (isAsleep ? wire.suspend() : wire.resume())
+  /** Suspends or resumes all network activity. */
+  async sleep(isSuspended: boolean): Promise<void> {
+    const { wire } = this.#requireOpen()
+    await (isSuspended ? wire.suspend() : wire.resume())
   }
 
   freshness(): Freshness {
-    if (this.#parts === null) return { state: 'none', ageMs: null, withheld: false }
-    return freshnessOf(this.#parts.pool, this.#nowMs())
+    if (this.#components === null) return { state: 'none', ageMs: null, withheld: false }
+    return freshnessOf(this.#components.pool, this.#nowMs())
   }
 
-  /** Says what the app runs now. Throws `USAGE` for what is no release id. */
+  /** Records the running release. Throws `USAGE` for an invalid id. */
   running(release: string | null): void {
     if (release !== null) fromName(release)
-    const { memory } = this.#open()
+    const { memory } = this.#requireOpen()
     if (release === memory.value.running) return
-    memory.set(afterRunning(memory.value, release, this.#at(release)))
-    this.#teller.turnAgain(null)
-    this.#lookIn(0)
+    memory.set(afterRunning(memory.value, release, this.#trialContext(release)))
+    this.#decisionEvents.turnAgain(null)
+    this.#scheduleReconcile(0)
   }
 
-  /** Says that a release failed here. Throws `USAGE` for what is no release id. */
+  /** Records that a release failed. Throws `USAGE` for an invalid id. */
   failed(release: string, cause: FailureCause): void {
-    const { memory } = this.#open()
+    const { memory } = this.#requireOpen()
     const id = fromName(release)
-    memory.set(afterFailed(memory.value, { release, cause }, this.#at(release)))
-    this.#teller.turnAgain(id)
-    this.#lookIn(0)
+    memory.set(afterFailed(memory.value, { release, cause }, this.#trialContext(release)))
+    this.#decisionEvents.turnAgain(id)
+    this.#scheduleReconcile(0)
   }
 
-  #at(release: string | null): { readonly nowMs: number; readonly resume: number } {
-    const { believed } = this.#open().authority
+  #trialContext(release: string | null): { readonly nowMs: number; readonly resume: number } {
+    const { believed } = this.#requireOpen().authority
     const resume = release === null ? 0 : resumeNumber(believed, fromName(release))
     return { nowMs: this.#nowMs(), resume }
   }
 
   async fetch(name: string, folder: string, options: FetchOptions): Promise<void> {
-    const { authority, store } = this.#open()
+    const { authority, store } = this.#requireOpen()
     const { believed } = authority
-    const standing = { believed, admitted: this.#admitted(), halted: this.#halted }
-    const known = permitted(name, standing)
+    const context = { believed, admitted: this.#admitted(), halted: this.#halted }
+    const known = permitted(name, context)
     const artifact = treeFor(known, this.#platform)
     const { signal, reuse } = options
     try {
       await store.fetchTree(artifact, {
         into: folder,
         reuse: reuse ?? [],
-        onProgress: gaugeOf(this.#machine.clock, this.#events, describe(known, this.#platform)),
+        onProgress: gaugeOf(this.#io.clock, this.#events, describe(known, this.#platform)),
         ...(signal === undefined ? {} : { signal })
       })
       await this.#readParams(name, folder)
     } catch (error) {
-      this.#teller.turnAgain(known.id)
-      this.#lookIn(againMs)
+      this.#decisionEvents.turnAgain(known.id)
+      this.#scheduleReconcile(fetchRetryMs)
       throw error
     }
     this.#events.emit({ tag: 'fetched', release: describe(known, this.#platform), folder })
-    // From its own files it becomes one more seeder; the app need not wait for that.
-    store.rebuild(artifact, folder).catch((error: unknown) => this.#notSeeding(name, error))
+    // Start seeding from the fetched files in the background.
+    store.rebuild(artifact, folder).catch((error: unknown) => this.#seedingFailed(name, error))
   }
 
-  /** Values against their schema make a tree that nobody should start: it goes again. */
+  /** Stores the release's parameters. Removes the tree if they are invalid, so it cannot be run. */
   async #readParams(release: string, folder: string): Promise<void> {
-    const { memory } = this.#open()
-    const { disk } = this.#machine
+    const { memory } = this.#requireOpen()
+    const { disk } = this.#io
     const { params, running } = memory.value
     try {
       const text = await readParams(disk, folder, params[running ?? ''] ?? null)
@@ -268,19 +268,19 @@ export class Follower extends Life {
     }
   }
 
-  #notSeeding(release: string, error: unknown): void {
+  #seedingFailed(release: string, error: unknown): void {
     const text = errorMessage(error)
-    if (!this.closing) this.#machine.log('subscribe.not-seeding', { release, text })
+    if (!this.closing) this.#io.log('subscribe.not-seeding', { release, text })
     if (!isOtaError(error)) inBackground(error)
   }
 
   #writeFailed(error: unknown): void {
     if (!isOtaError(error)) return inBackground(error)
-    this.#machine.log('subscribe.write-failed', { code: error.code, text: error.message })
+    this.#io.log('subscribe.write-failed', { code: error.code, text: error.message })
   }
 
   #admitted(): readonly KnownRelease[] {
-    const { authority } = this.#open()
+    const { authority } = this.#requireOpen()
     return admittedReleases(authority.believed, this.#channel)
   }
 
@@ -288,23 +288,23 @@ export class Follower extends Life {
     return this.#options.channel ?? 'stable'
   }
 
-  #open(): Parts {
-    if (this.#parts === null || this.closing) {
+  #requireOpen(): Components {
+    if (this.#components === null || this.closing) {
       throw new OtaError('USAGE', 'the subscription is not open', {
-        hint: 'wait for ready(), and do nothing after close()'
+        hint: 'await ready() first, and do not use the subscription after close()'
       })
     }
-    return this.#parts
+    return this.#components
   }
 
-  #lookIn(delayMs: number): void {
-    if (this.#parts !== null && !this.closing) this.#next.in(delayMs)
+  #scheduleReconcile(delayMs: number): void {
+    if (this.#components !== null && !this.closing) this.#timer.in(delayMs)
   }
 
-  #look(): void {
+  #reconcile(): void {
     if (this.closing) return
     const nowMs = this.#nowMs()
-    const { authority, memory, pool, wire, participant, search } = this.#open()
+    const { authority, memory, pool, wire, participant, search } = this.#requireOpen()
     const { believed } = authority
     const clockSkewMs = wire.clockSkewMs()
     const isSettled = wire.settled(0)
@@ -313,34 +313,34 @@ export class Follower extends Life {
     // Events do not wait for the write: the app must learn of an abort even on a full disk.
     published.catch((error: unknown) => this.#writeFailed(error))
     this.#halted = decision.halted
-    this.#outlook.look(pool, this.#admitted(), nowMs)
-    this.#peers.look(wire.peers())
+    this.#evidenceEvents.look(pool, this.#admitted(), nowMs)
+    this.#peerEvents.look(wire.peers())
     search.update(nowMs)
     const { previous } = memory.value
-    this.#teller.tell(decision, this.#admitted(), { nowMs, previous })
+    this.#decisionEvents.tell(decision, this.#admitted(), { nowMs, previous })
     const { act } = decision
     if (act.tag === 'fetch') {
-      // Bytes are the app's to bring, and it brings them when it is told its turn.
+      // The app fetches on `turn`, so treat the release as already staged.
       this.#staged = act.release
-      return this.#lookIn(0)
+      return this.#scheduleReconcile(0)
     }
-    const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + lookMs)
+    const actMs = act.tag === 'undo' ? act.atMs : (decision.untilMs ?? nowMs + maxIntervalMs)
     const untilMs = Math.min(actMs, eras.untilMs ?? Infinity)
-    this.#lookIn(Math.min(lookMs, Math.max(gatherMs, untilMs - nowMs)))
+    this.#scheduleReconcile(Math.min(maxIntervalMs, Math.max(debounceMs, untilMs - nowMs)))
   }
 
-  /** Read once per step, and not below the newest quorum-signed date (S47). */
+  /** Wall time, never earlier than the newest quorum-signed date (S47). */
   #nowMs(): number {
-    const { authority } = this.#open()
-    return Math.max(this.#machine.clock.wallMs(), signedDateMs(authority.believed))
+    const { authority } = this.#requireOpen()
+    return Math.max(this.#io.clock.wallMs(), signedDateMs(authority.believed))
   }
 
   #input(nowMs: number, eras: EraFacts): DecideInput {
-    const { identity, memory, authority, pool, wire } = this.#open()
+    const { identity, memory, authority, pool, wire } = this.#requireOpen()
     const { believed } = authority
-    const steadyMs = this.#machine.clock.steadyMs()
+    const steadyMs = this.#io.clock.steadyMs()
     const observed = { peers: wire.peers(), isInstalled: memory.value.running !== null }
-    const held = {
+    const state = {
       identity,
       believed,
       pool,
@@ -352,11 +352,10 @@ export class Follower extends Life {
       channel: this.#channel,
       trustSettled: this.#firstInstall.leftMs(believed, observed, steadyMs) === 0
     }
-    return inputOf(held, { nowMs, steadyMs })
+    return inputOf(state, { nowMs, steadyMs })
   }
 }
 
-/** What the factory gives beside the options. */
 export interface Given {
   readonly platform: string
   readonly events: Events

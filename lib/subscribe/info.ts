@@ -1,3 +1,4 @@
+/** Platform-specific views of a release. */
 import { OtaError } from '../base/errors.ts'
 import type { Artifact } from '../records/authority/release.ts'
 import { offerFor } from '../rollout/decide/offer.ts'
@@ -5,7 +6,7 @@ import type { KnownRelease } from '../trust/belief/known.ts'
 import { toName } from '../trust/names.ts'
 import type { ReleaseInfo } from './subscription.ts'
 
-/** A release as an app sees it, for the platform `platform`. */
+/** Converts a release to its public form. */
 export function describe({ id, body }: KnownRelease, platform: string): ReleaseInfo {
   const { channel, epoch, seq, label, notes, kind } = body
   const { artifact } = offerFor(body.artifacts, platform)
@@ -22,21 +23,21 @@ export function describe({ id, body }: KnownRelease, platform: string): ReleaseI
 }
 
 /**
- * The tree of a release for this platform; throws `NOT_ELIGIBLE` with wanted and has (S49),
- * `INCOMPLETE` where one of its components is not for this platform (S51).
+ * The release's artifact for a platform. Throws `NOT_ELIGIBLE` if there is none (S49), or
+ * `INCOMPLETE` if a component is missing for it (S51).
  */
 export function treeFor({ id, body }: KnownRelease, platform: string): Artifact {
   const { artifact, code, text } = offerFor(body.artifacts, platform)
   if (artifact !== null) return artifact
-  const has = body.artifacts.map((one) => one.platform).join(', ') || 'none'
-  const facts = { wanted: platform, has }
+  const available = body.artifacts.map((candidate) => candidate.platform).join(', ') || 'none'
+  const facts = { wanted: platform, has: available }
   if (code === 'INCOMPLETE') throw new OtaError(code, `release ${toName(id)}: ${text}`, { facts })
-  throw new OtaError('NOT_ELIGIBLE', `release ${toName(id)} is not for ${platform}, has ${has}`, {
+  throw new OtaError('NOT_ELIGIBLE', `release ${toName(id)} is not for ${platform}, has ${available}`, {
     facts
   })
 }
 
-/** Place of that tree among the artifacts, as builders name it; -1 if there is none. */
+/** The index by which attestations refer to that artifact; -1 if there is none. */
 export function indexFor({ body }: KnownRelease, platform: string): number {
-  return body.artifacts.findIndex((one) => one.component === '' && one.platform === platform)
+  return body.artifacts.findIndex((candidate) => candidate.component === '' && candidate.platform === platform)
 }

@@ -9,7 +9,7 @@ import { fromName } from '../trust/names.ts'
 import type { Remembered } from './memory.ts'
 import { treatmentOf } from './trial.ts'
 
-interface Held {
+interface DecisionState {
   readonly identity: Identity
   readonly believed: Believed
   readonly pool: Pool
@@ -22,12 +22,12 @@ interface Held {
   readonly trustSettled: boolean
 }
 
-/** Everything a decision follows from, gathered at one moment. */
+/** Builds the input for a subscription's rollout decision. */
 export function inputOf(
-  held: Held,
+  state: DecisionState,
   { nowMs, steadyMs }: { readonly nowMs: number; readonly steadyMs: number }
 ): DecideInput {
-  const { identity, believed, pool, wire, remembered, eras } = held
+  const { identity, believed, pool, wire, remembered, eras } = state
   const { running, previous, failed, rollout } = remembered
   const { key } = identity.pair
   return {
@@ -36,10 +36,10 @@ export function inputOf(
     pool,
     self: {
       nodeKey: key,
-      // Who runs nothing has nothing to report.
+      // An app with no running release has nothing to report.
       member: identity.membership !== null && running !== null && pool.seatOf(key) !== null,
-      platform: held.platform,
-      channel: held.channel,
+      platform: state.platform,
+      channel: state.channel,
       tier: 0,
       level: 'auto',
       hold: false,
@@ -53,7 +53,7 @@ export function inputOf(
       running: running === null ? null : fromName(running),
       previous: previous === null ? null : fromName(previous),
       quarantine: failed.map((name) => ({ release: fromName(name), why: 'own', retryAtMs: null })),
-      staged: held.staged,
+      staged: state.staged,
       busy: null,
       treatment: treatmentOf(remembered)
     },
@@ -62,7 +62,7 @@ export function inputOf(
       settledSince: (sinceMs) => wire.settled(steadyMs - (nowMs - sinceMs)),
       coverage: (release, resume) => wire.coverage(release, resume),
       clockSkewMs: wire.clockSkewMs(),
-      trustSettled: held.trustSettled
+      trustSettled: state.trustSettled
     },
     memory: rollout
   }

@@ -1,28 +1,29 @@
+/** Public types of `connect()`. */
 import type { Code } from '../base/codes.ts'
 import type { VoteChoice } from './subscription.ts'
 
-/** A release as the node names it; `release` is its id, z32. */
+/** A release known to the node. `release` is its z32 id. */
 export interface NodeRelease {
   readonly release: string
-  /** For people; order is epoch first, then seq. */
+  /** For display only. Releases are ordered by `epoch`, then `seq`. */
   readonly label: string
   readonly epoch: number
   readonly seq: number
 }
 
-/** What `ota-node status --json` says, as far as an app can rely on it. */
+/** The stable subset of `ota-node status --json`. */
 export interface NodeStatus {
   /** The network id and this node's key, z32. */
   readonly network: string
   readonly node: string
   readonly channel: string
-  /** State of the upgrade under way, `idle` if there is none (docs/node.md). */
+  /** State of the upgrade in progress, or `idle` (docs/node.md). */
   readonly state: string
-  /** The operator takes no new release. */
+  /** The operator has put upgrades on hold. */
   readonly held: boolean
   readonly running: NodeRelease | null
   readonly previous: NodeRelease | null
-  /** The release an upgrade is under way to. */
+  /** The target of the upgrade in progress. */
   readonly next: NodeRelease | null
   readonly rollout: {
     readonly release: string
@@ -31,20 +32,20 @@ export interface NodeStatus {
     readonly stages: number
   } | null
   readonly peers: number
-  /** The worst of what stands; null: all is well. */
+  /** The most severe active problem; null if none. */
   readonly worst: Code | null
-  /** Codes of alarms that stand. */
+  /** Active alarm codes. */
   readonly alarms: readonly string[]
 }
 
 /** Why a release is not installed here yet. */
 export interface NodeWhy {
   readonly release: string | null
-  /** One line for people. */
+  /** A one-line summary. */
   readonly sentence: string
   /** The id of the first condition that is not met, or null. */
   readonly first: string | null
-  /** All of them in their fixed order; `ok` is null where it was not reached. */
+  /** All conditions in evaluation order. `ok` is null for those not evaluated. */
   readonly conditions: readonly {
     readonly id: string
     readonly ok: boolean | null
@@ -52,31 +53,31 @@ export interface NodeWhy {
   }[]
 }
 
-/** What the node that runs this program tells of itself. */
+/** An event from the node that runs this program. */
 export type NodeEvent =
-  /** The daemon answers, or is gone; this program runs on, and the link comes back by itself. */
+  /** The connection to the daemon opened or closed. It reconnects automatically. */
   | { readonly tag: 'link'; readonly up: boolean }
-  /** An upgrade took a step (docs/node.md), `release` is where it leads. */
+  /** The upgrade to `release` changed state (docs/node.md). */
   | { readonly tag: 'state'; readonly state: string; readonly release: string | null }
-  /** Bytes of a release come in; `msLeft` is null while none do. */
+  /** Download progress. `msLeft` is null while stalled. */
   | {
       readonly tag: 'progress'
       readonly release: string
       readonly bytes: number
       readonly bytesNeeded: number
-      /** Bytes per second, over the last five. */
+      /** Bytes per second over the last five seconds. */
       readonly rate: number
       readonly peers: number
       readonly msLeft: number | null
     }
-  /** How an upgrade ended here: `committed`, `failed`, `undone` and their like. */
+  /** The local result of an upgrade, such as `committed`, `failed` or `undone`. */
   | {
       readonly tag: 'report'
       readonly release: string
       readonly result: string
       readonly reason: string | null
     }
-  /** The fleet went on, holds, or stopped. */
+  /** The rollout's phase or stage changed. */
   | {
       readonly tag: 'rollout'
       readonly release: string | null
@@ -84,46 +85,42 @@ export type NodeEvent =
       readonly stage: number
     }
   | { readonly tag: 'halted' | 'completed'; readonly release: string }
-  /** An era of the network was announced, dated, or began (docs/eras.md). */
+  /** An era was announced, scheduled or activated (docs/eras.md). */
   | { readonly tag: 'era'; readonly name: string; readonly phase: string }
-  /** Something needs a person; `over` when it ceased by itself. */
+  /** A problem needs attention. `over` follows if it clears by itself. */
   | { readonly tag: 'alarm'; readonly code: string; readonly text: string }
   | { readonly tag: 'over'; readonly code: string }
 
-/** Where the node is. */
 export interface ConnectOptions {
   /** The folder given to `ota-node run --home`. */
   readonly home: string
-  /** Ends the link when aborted. */
+  /** Closes the link when aborted. */
   readonly signal?: AbortSignal
 }
 
-/**
- * The node that runs this program, seen from the inside. It needs the rights of the operator: the
- * socket is for the owner of the home only.
- */
+/** A connection to the node that runs this program. Only the owner of the home can open it. */
 export interface NodeLink extends AsyncIterable<NodeEvent> {
-  /** Rejects with `NO_PEERS` while no daemon answers. */
+  /** Rejects with `NO_PEERS` if the daemon is unreachable. */
   status(): Promise<NodeStatus>
-  /** Why `release` (six letters of its id, or its label), or else the newest one, waits. */
+  /** Explains why `release` (a label or six-character id prefix; default: newest) is waiting. */
   why(release?: string): Promise<NodeWhy>
-  /** Calls `listener` at each such event; the returned function ends that. */
+  /** Adds a listener. Returns a function that removes it. */
   on<T extends NodeEvent['tag']>(
     tag: T,
     listener: (event: Extract<NodeEvent, { readonly tag: T }>) => void
   ): () => void
-  /** Settles with the next such event, and rejects if the link is closed before. */
+  /** Resolves to the next event with this tag. Rejects if the link closes first. */
   once<T extends NodeEvent['tag']>(tag: T): Promise<Extract<NodeEvent, { readonly tag: T }>>
   /**
-   * Says yes to a release that waits for consent, as `ota-node apply` does. Resolves with one line
-   * for people; rejects with `OtaError`, as `NOTHING_TO_DO` where none waits.
+   * Approves a release, like `ota-node apply`. Resolves to a one-line message. Rejects with
+   * `OtaError`, for example `NOTHING_TO_DO` if no release is waiting.
    */
   apply(release?: string): Promise<string>
-  /** Takes no new release until `untilMs` (unix ms), or until `unhold()`. */
+  /** Blocks upgrades until `untilMs` (unix ms) or `unhold()`. */
   hold(options?: { readonly untilMs?: number; readonly reason?: string }): Promise<string>
   unhold(): Promise<string>
-  /** Votes on a release for the slot of this node, as `ota-node vote` does. */
+  /** Votes on a release, like `ota-node vote`. */
   vote(release: string, choice: VoteChoice, reason?: string): Promise<string>
-  /** Ends the link; the node goes on. Calling it twice is fine. */
+  /** Closes the link without affecting the node. Idempotent. */
   close(): void
 }

@@ -8,25 +8,24 @@ import { Events } from './events.ts'
 import type { VoteChoice } from './subscription.ts'
 import type { ConnectOptions, NodeEvent, NodeLink, NodeStatus, NodeWhy } from './link-types.ts'
 
-/** A daemon that was replaced is back within a few of these. */
-const againMs = 500
+const reconnectDelayMs = 500
 
 /**
- * Speaks with the node that runs this program, over the control socket of its home. It begins at
- * once and stays through restarts of the daemon. Throws `USAGE` without a home.
+ * Connects to the node that runs this program through its home's control socket, and reconnects
+ * when the daemon restarts. Throws `USAGE` if `home` is empty.
  */
 export function connect({ home, signal }: ConnectOptions): NodeLink {
   if (home === '') throw new OtaError('USAGE', 'connect needs the home of a node')
-  const link = new Link(home)
+  const link = new DaemonLink(home)
   if (signal?.aborted === true) link.close()
   signal?.addEventListener('abort', () => link.close(), { once: true })
   return link
 }
 
-class Link implements NodeLink {
+class DaemonLink implements NodeLink {
   readonly #home: string
   readonly #events = new Events<NodeEvent>()
-  readonly #ending = new AbortController()
+  readonly #abort = new AbortController()
 
   constructor(home: string) {
     this.#home = home
@@ -34,7 +33,7 @@ class Link implements NodeLink {
   }
 
   async status(): Promise<NodeStatus> {
-    // The daemon's own answer; a test holds the two shapes together.
+    // A test checks that the daemon's response matches this type.
     return (await callDaemon(this.#socket, { method: 'GET', path: '/status' })) as NodeStatus
   }
 
@@ -55,27 +54,27 @@ class Link implements NodeLink {
   }
 
   async apply(release = ''): Promise<string> {
-    return await this.#say('apply', release === '' ? {} : { release })
+    return await this.#command('apply', release === '' ? {} : { release })
   }
 
   async hold(options: { untilMs?: number; reason?: string } = {}): Promise<string> {
     const { untilMs, reason = '' } = options
-    return await this.#say('hold', {
+    return await this.#command('hold', {
       reason,
       ...(untilMs === undefined ? {} : { until: String(untilMs) })
     })
   }
 
   async unhold(): Promise<string> {
-    return await this.#say('unhold', {})
+    return await this.#command('unhold', {})
   }
 
   async vote(release: string, choice: VoteChoice, reason = ''): Promise<string> {
-    return await this.#say('vote', { release, choice, reason })
+    return await this.#command('vote', { release, choice, reason })
   }
 
   close(): void {
-    this.#ending.abort()
+    this.#abort.abort()
     this.#events.end()
   }
 
@@ -83,44 +82,44 @@ class Link implements NodeLink {
     return this.#events.iterate()
   }
 
-  /** Found anew each time: a home may be made, or moved, while this program runs. */
+  /** Resolved on each use, because the home may be created or moved later. */
   get #socket(): string {
     return socketPath(`${this.#home}/run`, 'ctl.sock')
   }
 
-  async #say(word: string, args: Readonly<Record<string, string>>): Promise<string> {
-    const call = { method: 'POST', path: `/command/${word}`, args } as const
+  async #command(name: string, args: Readonly<Record<string, string>>): Promise<string> {
+    const call = { method: 'POST', path: `/command/${name}`, args } as const
     const { message } = (await callDaemon(this.#socket, call)) as { readonly message?: unknown }
     return typeof message === 'string' ? message : ''
   }
 
   async #listen(): Promise<void> {
-    const { signal } = this.#ending
+    const { signal } = this.#abort
     let up = false
-    const tell = (now: boolean): void => {
-      if (up !== now) this.#events.emit({ tag: 'link', up: now })
-      up = now
+    const setConnected = (isConnected: boolean): void => {
+      if (up !== isConnected) this.#events.emit({ tag: 'link', up: isConnected })
+      up = isConnected
     }
-    const hearer = {
-      onOpen: () => tell(true),
+    const listener = {
+      onOpen: () => setConnected(true),
       onEvent: (event: string, facts: object) => {
-        const told = eventOf(event, new Map<string, unknown>(Object.entries(facts)))
-        if (told !== null) this.#events.emit(told)
+        const nodeEvent = toNodeEvent(event, new Map<string, unknown>(Object.entries(facts)))
+        if (nodeEvent !== null) this.#events.emit(nodeEvent)
       }
     }
     while (!signal.aborted) {
-      await hearDaemon(this.#socket, hearer, signal)
-      tell(false)
+      await hearDaemon(this.#socket, listener, signal)
+      setConnected(false)
       // This timer keeps the process alive for callers that wait for events.
-      await sleep(againMs, undefined, { signal }).catch(noop)
+      await sleep(reconnectDelayMs, undefined, { signal }).catch(noop)
     }
   }
 }
 
 type Facts = ReadonlyMap<string, unknown>
 
-/** The daemon's events that are for apps; others are its own matter. */
-function eventOf(event: string, facts: Facts): NodeEvent | null {
+/** Converts a daemon event to its public form; null for internal events. */
+function toNodeEvent(event: string, facts: Facts): NodeEvent | null {
   const text = (key: string): string => {
     const value = facts.get(key)
     return typeof value === 'string' ? value : ''

@@ -13,26 +13,26 @@ import * as json from '../records/json-format.ts'
 import { rolloutMemoryFormat, treatmentFormat } from '../rollout/decide/memory-format.ts'
 import { eraMemoryFormat } from '../rollout/eras/memory-format.ts'
 
-/** What one subscription remembers over restarts. */
+/** The subscription state that survives restarts. */
 export interface Remembered {
-  /** Release the app runs, and the one before, z32. */
+  /** The z32 ids of the running and previous releases. */
   readonly running: string | null
   readonly previous: string | null
-  /** How the newest release the app switched to fares; null: no switch was seen. */
+  /** The result of the app's latest upgrade; null before the first. */
   readonly trial: Trial | null
-  /** Releases that failed here, z32, the newest last: their turn is not told again. */
+  /** The z32 ids of releases that failed here, newest last. They get no further `turn` event. */
   readonly failed: readonly string[]
-  /** Parameters of the releases that were fetched last. */
+  /** Parameters of the most recently fetched releases. */
   readonly params: KnownParams
-  /** Eras that began or are to come. */
+  /** Active and upcoming eras. */
   readonly eras: EraMemory
-  /** What `decide` knows of the rollouts. */
+  /** State carried between rollout decisions. */
   readonly rollout: RolloutMemory
   /** Evidence stored here by earlier versions; moved to the `evidence` file at start. */
   readonly kept: readonly Kept[]
 }
 
-const nothing: Remembered = {
+const emptyState: Remembered = {
   running: null,
   previous: null,
   trial: null,
@@ -69,7 +69,9 @@ const fileFormat = json.object<Remembered>(
   { v: 1 }
 )
 
-/** The file `memory.json`. Losing it costs a stage that is judged anew, never a wrong release. */
+/**
+ * Manages `memory.json`. Losing it repeats a stage's evaluation but never admits a wrong release.
+ */
 export class Memory {
   readonly #disk: Disk
   readonly #path: string
@@ -85,17 +87,17 @@ export class Memory {
     this.#text = json.stringify(fileFormat, value)
   }
 
-  /** Reads the file; one that cannot be read is begun anew, and the log says so. */
+  /** Loads the file. Invalid content is logged and replaced with the empty state. */
   static async open(disk: Disk, log: Log, folder: string): Promise<Memory> {
     const path = `${folder}/memory.json`
     const bytes = await disk.read(path)
-    if (bytes === null) return new Memory(disk, path, nothing)
+    if (bytes === null) return new Memory(disk, path, emptyState)
     try {
       return new Memory(disk, path, json.parse(fileFormat, toText(bytes), path))
     } catch (error) {
       if (!isOtaError(error)) throw error
       log('subscribe.memory-lost', { file: path })
-      return new Memory(disk, path, nothing)
+      return new Memory(disk, path, emptyState)
     }
   }
 
@@ -103,7 +105,7 @@ export class Memory {
     return this.#value
   }
 
-  /** Remembers, and writes what has changed; writes are in order and the last one wins. */
+  /** Updates the state and saves it in the background. Writes are serialized. */
   set(change: Partial<Remembered>): void {
     this.#value = { ...this.#value, ...change }
     this.flush().catch(inBackground)

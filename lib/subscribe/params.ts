@@ -1,44 +1,45 @@
+/** Reads and caches the parameters of fetched releases. */
 import { fromText, toText } from '../base/bytes.ts'
 import type { Disk } from '../base/ports.ts'
 import { decodeOtaJson } from '../records/ota-json/decode.ts'
 import { decodeParams, encodeParams, keepParams } from '../records/ota-json/params.ts'
 import type { ParamValue } from '../records/ota-json/types.ts'
 
-/** Texts of `params.json` by release, the newest last. */
+/** Parameter JSON by release id, newest last. */
 export type KnownParams = Readonly<Record<string, string>>
 
-/** What runs, what ran before, what was just fetched, and one to spare. */
+/** The running, previous and newly fetched releases, plus one spare. */
 const releasesKept = 4
 
-/** Values by name, as an app reads them. */
+/** Parameter values by name. */
 export type ParamsOf = Readonly<Record<string, ParamValue>>
 
 /**
- * The values in force under a release that lies in `folder`, as text: its own, else those that the
- * running one had, as far as its schema knows them. Null where it declares none. Throws `BAD_TREE`
- * for a value against the schema.
+ * The effective parameters of the release in `folder`, as JSON: its `params.json`, or else the
+ * current values that its schema declares. Null if it declares none. Throws `BAD_TREE` if a value
+ * violates the schema.
  */
 export async function readParams(
   disk: Disk,
   folder: string,
-  inForce: string | null
+  currentText: string | null
 ): Promise<string | null> {
   const declared = await disk.read(`${folder}/ota.json`)
   if (declared === null) return null
   const { params } = decodeOtaJson(declared)
   if (params.size === 0) return null
   const own = await disk.read(`${folder}/params.json`)
-  const held = inForce === null ? null : fromText(inForce)
-  return toText(encodeParams(own === null ? keepParams(held, params) : decodeParams(own, params)))
+  const current = currentText === null ? null : fromText(currentText)
+  return toText(encodeParams(own === null ? keepParams(current, params) : decodeParams(own, params)))
 }
 
-export function withParams(known: KnownParams, release: string, text: string | null): KnownParams {
-  const others = Object.entries(known).filter(([name]) => name !== release)
+export function withParams(cache: KnownParams, release: string, text: string | null): KnownParams {
+  const others = Object.entries(cache).filter(([name]) => name !== release)
   const own = text === null ? [] : [[release, text] as const]
   return Object.fromEntries([...others, ...own].slice(-releasesKept))
 }
 
-/** Our own text, which was checked when it was written. */
+/** The text was validated before it was stored. */
 export function valuesOf(text: string | undefined): ParamsOf {
   return text === undefined ? {} : (JSON.parse(text) as ParamsOf)
 }

@@ -1,3 +1,4 @@
+/** Creates a subscription's store and gossip network from its options. */
 import type { Clock, Dice, Disk, Log } from '../base/ports.ts'
 import type { Authority } from '../authority/authority.ts'
 import type { Pool } from '../crowd/pool.ts'
@@ -10,7 +11,7 @@ import type { Identity } from '../replica/identity.ts'
 import { createNetwork } from '../replica/network.ts'
 import type { SubscribeOptions } from './subscription.ts'
 
-/** The machine, as the shell hands it in. */
+/** Injected I/O. */
 export interface Machine {
   readonly clock: Clock
   readonly dice: Dice
@@ -18,45 +19,45 @@ export interface Machine {
   readonly log: Log
 }
 
-/** The app's corestore, or one in `folder`. */
+/** Uses the app's corestore, or creates one in `folder`. */
 export function makeStore(
   { clock, dice, disk, log }: Machine,
   { folder, store }: SubscribeOptions
 ): Store {
-  const own = store === undefined ? {} : { corestore: store }
-  const options = { disk, folder: `${folder}/store`, cache: true, ...own }
+  const shared = store === undefined ? {} : { corestore: store }
+  const options = { disk, folder: `${folder}/store`, cache: true, ...shared }
   return new Store(clock, dice, log, options)
 }
 
-interface Known {
+interface ReplicaState {
   readonly authority: Authority
   readonly pool: Pool
   readonly identity: Identity
-  /** What the app says that it runs, as z32. */
+  /** The z32 id of the release that the app reports running. */
   readonly running: () => string | null
 }
 
-/** The app's hyperswarm, or one of its own; not open yet. */
+/** Uses the app's hyperswarm, or creates one. The result is not yet open. */
 export function makeWire(
-  machine: Machine,
+  io: Machine,
   { channel = 'stable', bootstrap, peers, host, port, swarm }: SubscribeOptions,
-  { authority, pool, identity, running }: Known
+  { authority, pool, identity, running }: ReplicaState
 ): Wire {
   const state = { authority, pool, identity, channel }
-  return createNetwork(machine, state, {
+  return createNetwork(io, state, {
     keyPair: null,
     port: port ?? null,
     host: host ?? null,
     peers: peers ?? [],
-    bootstrap: entriesOf(bootstrap),
+    bootstrap: parseBootstrap(bootstrap),
     rendezvous: false,
     running: () => runningOf(authority.believed, running()),
     ...(swarm === undefined ? {} : { swarm })
   })
 }
 
-/** An empty list: no DHT at all, only the peers that were named. */
-function entriesOf(bootstrap: readonly string[] | undefined): WireOptions['bootstrap'] {
+/** An empty list disables the DHT, leaving only the configured peers. */
+function parseBootstrap(bootstrap: readonly string[] | undefined): WireOptions['bootstrap'] {
   if (bootstrap === undefined) return 'public'
   return bootstrap.length === 0 ? 'none' : bootstrap.map(parseHostPort)
 }

@@ -3,29 +3,29 @@ import { toName } from '../trust/names.ts'
 import type { Events } from './events.ts'
 import type { PeerInfo } from './subscription.ts'
 
-/** Tells the app what peers run and what this node makes of it: each change once. */
+/** Emits a `peer` event whenever a peer's verdict changes. */
 export class PeerTeller {
   readonly #events: Pick<Events, 'emit'>
-  #told = new Map<string, PeerInfo['verdict']>()
+  #verdicts = new Map<string, PeerInfo['verdict']>()
 
   constructor(events: Pick<Events, 'emit'>) {
     this.#events = events
   }
 
   look(peers: readonly PeerView[]): void {
-    const now = new Map<string, PeerInfo['verdict']>()
+    const verdicts = new Map<string, PeerInfo['verdict']>()
     for (const peer of peers) {
       const info = peerInfo(peer)
-      now.set(info.key, info.verdict)
-      // Who says nothing of itself is nobody to decide about.
-      if ((this.#told.get(info.key) ?? 'none') === info.verdict) continue
+      verdicts.set(info.key, info.verdict)
+      // A new peer that reports no release causes no event.
+      if ((this.#verdicts.get(info.key) ?? 'none') === info.verdict) continue
       this.#events.emit({ tag: 'peer', peer: info })
     }
-    this.#told = now
+    this.#verdicts = verdicts
   }
 }
 
-/** A peer as an app sees it. */
+/** Converts a peer to its public form. */
 export function peerInfo({ key, running, verdict, ready }: PeerView): PeerInfo {
   return { key: toName(key), running, verdict: ready ? verdict : 'none' }
 }

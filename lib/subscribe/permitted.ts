@@ -5,21 +5,21 @@ import type { KnownRelease } from '../trust/belief/known.ts'
 import { fromName } from '../trust/names.ts'
 import { permission, refusals } from '../trust/views/permission.ts'
 
-interface Standing {
+interface PermissionContext {
   readonly believed: Believed
-  /** Releases of the channel that were admitted. */
+  /** The channel's admitted releases. */
   readonly admitted: readonly KnownRelease[]
-  /** Releases that nobody may start. */
+  /** Ids of halted releases. */
   readonly halted: readonly Bytes[]
 }
 
 /**
- * The release of this name, if it may be had now: permission is judged again each time (S19).
- * Throws `THRESHOLD_NOT_MET`, or `HALTED` where the fleet or a quorum stopped it.
+ * Returns the release if it may be fetched under the current trust (S19). Throws
+ * `THRESHOLD_NOT_MET`, or `HALTED` if the fleet or a quorum stopped it.
  */
-export function permitted(name: string, { believed, admitted, halted }: Standing): KnownRelease {
+export function permitted(name: string, { believed, admitted, halted }: PermissionContext): KnownRelease {
   const id = fromName(name)
-  const known = admitted.find((one) => equal(one.id, id))
+  const known = admitted.find((candidate) => equal(candidate.id, id))
   if (known === undefined) {
     throw new OtaError('THRESHOLD_NOT_MET', `release ${name} is not admitted here`, {
       hint: 'wait for its release event'
@@ -31,9 +31,9 @@ export function permitted(name: string, { believed, admitted, halted }: Standing
     const text = `release ${name} has ${have} of ${need} signatures of current keys`
     throw new OtaError('THRESHOLD_NOT_MET', text, { facts })
   }
-  const isHalted = halted.some((one) => equal(one, id))
+  const isHalted = halted.some((candidate) => equal(candidate, id))
   if (isHalted || refusals(believed, id).aborted.length > 0) {
-    throw new OtaError('HALTED', `release ${name} was halted, nobody may start it`)
+    throw new OtaError('HALTED', `release ${name} was halted and must not be started`)
   }
   return known
 }

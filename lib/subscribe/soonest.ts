@@ -1,18 +1,18 @@
 import type { Clock } from '../base/ports.ts'
 
-/** One timer for all who want something done again: it goes off at the soonest time asked for. */
+/** A timer that fires once, at the earliest of the times requested. */
 export class Soonest {
   readonly #clock: Clock
-  readonly #deed: () => void
+  readonly #callback: () => void
   #cancel: (() => void) | null = null
   #atMs = 0
 
-  constructor(clock: Clock, deed: () => void) {
+  constructor(clock: Clock, callback: () => void) {
     this.#clock = clock
-    this.#deed = deed
+    this.#callback = callback
   }
 
-  /** After `delayMs`, or sooner if that was said before. */
+  /** Fires after `delayMs`, unless already scheduled to fire sooner. */
   in(delayMs: number): void {
     const atMs = this.#clock.steadyMs() + delayMs
     if (this.#cancel !== null && this.#atMs <= atMs) return
@@ -20,7 +20,7 @@ export class Soonest {
     this.#atMs = atMs
     this.#cancel = this.#clock.after(delayMs, () => {
       this.#cancel = null
-      this.#deed()
+      this.#callback()
     })
   }
 

@@ -25,29 +25,29 @@ import type {
 } from './subscription.ts'
 
 /**
- * Follows one network: opening begins at once, and what goes wrong is told by `ready()` and by the
- * first iteration. Throws `USAGE` for a join string that cannot be read.
+ * Subscribes to a network's releases. Opening starts immediately; errors surface through `ready()`
+ * and the first iteration. Throws `USAGE` for an invalid join string.
  */
 export function subscribe(options: SubscribeOptions): Subscription {
-  return new Subscribed(options)
+  return new NetworkSubscription(options)
 }
 
-class Subscribed implements Subscription {
+class NetworkSubscription implements Subscription {
   readonly network: string
   readonly #events = new Events()
-  readonly #follower: Follower
+  readonly #node: Follower
   readonly #opened: Promise<void>
-  readonly #ending = new AbortController()
+  readonly #abort = new AbortController()
 
   constructor(options: SubscribeOptions) {
     this.network = toName(parseJoin(options.network).network)
     if (options.folder === '') throw new OtaError('USAGE', 'subscribe needs a folder')
     const platform = options.platform ?? `${process.platform}-${process.arch}`
-    const given = { platform, events: this.#events }
-    this.#follower = new Follower(machineOf(options), options, given)
-    this.#opened = this.#follower.ready()
+    const deps = { platform, events: this.#events }
+    this.#node = new Follower(createIo(options), options, deps)
+    this.#opened = this.#node.ready()
     this.#opened.catch((error: unknown) => this.#events.end(error))
-    this.#endWith(options.signal)
+    this.#closeOnAbort(options.signal)
   }
 
   ready(): Promise<void> {
@@ -66,80 +66,80 @@ class Subscribed implements Subscription {
   }
 
   releases(): readonly ReleaseInfo[] {
-    return this.#follower.releases()
+    return this.#node.releases()
   }
 
   peers(): readonly PeerInfo[] {
-    return this.#follower.peers()
+    return this.#node.peers()
   }
 
   params(): Readonly<Record<string, ParamValue>> {
-    return this.#follower.params()
+    return this.#node.params()
   }
 
   freshness(): Freshness {
-    return this.#follower.freshness()
+    return this.#node.freshness()
   }
 
   async fetch(release: string, folder: string, options: FetchOptions = {}): Promise<void> {
-    const mine = this.#ending.signal
-    const signal = options.signal === undefined ? mine : AbortSignal.any([options.signal, mine])
-    await this.#follower.fetch(release, folder, { ...options, signal })
+    const closeSignal = this.#abort.signal
+    const signal = options.signal === undefined ? closeSignal : AbortSignal.any([options.signal, closeSignal])
+    await this.#node.fetch(release, folder, { ...options, signal })
   }
 
   running(release: string | null): void {
-    this.#follower.running(release)
+    this.#node.running(release)
   }
 
   runs(): string | null {
-    return this.#follower.runs()
+    return this.#node.runs()
   }
 
   eras(): readonly EraInfo[] {
-    return this.#follower.eras()
+    return this.#node.eras()
   }
 
   count(counter: string, value: number): void {
-    this.#follower.count(counter, value)
+    this.#node.count(counter, value)
   }
 
   async vote(release: string, choice: VoteChoice, reason = ''): Promise<boolean> {
-    return await this.#follower.vote(release, choice, reason)
+    return await this.#node.vote(release, choice, reason)
   }
 
   failed(release: string, cause: FailureCause): void {
-    this.#follower.failed(release, cause)
+    this.#node.failed(release, cause)
   }
 
   async suspend(): Promise<void> {
-    await this.#follower.sleep(true)
+    await this.#node.sleep(true)
   }
 
   async resume(): Promise<void> {
-    await this.#follower.sleep(false)
+    await this.#node.sleep(false)
   }
 
   async close(): Promise<void> {
-    this.#ending.abort()
+    this.#abort.abort()
     this.#events.end()
-    await this.#follower.close()
+    await this.#node.close()
   }
 
   [Symbol.asyncIterator](): AsyncIterator<SubscriptionEvent, undefined> {
     return this.#events.iterate()
   }
 
-  #endWith(signal: AbortSignal | undefined): void {
+  #closeOnAbort(signal: AbortSignal | undefined): void {
     if (signal === undefined) return
     const end = (): void => {
       this.close().catch(inBackground)
     }
     if (signal.aborted) end()
-    else signal.addEventListener('abort', end, { once: true, signal: this.#ending.signal })
+    else signal.addEventListener('abort', end, { once: true, signal: this.#abort.signal })
   }
 }
 
-function machineOf({ log }: SubscribeOptions): Machine {
-  const tell = (event: string, facts?: Facts): void => log?.(event, facts)
-  return { clock: realClock(), dice: realDice(), disk: realDisk(), log: tell }
+function createIo({ log }: SubscribeOptions): Machine {
+  const forward = (event: string, facts?: Facts): void => log?.(event, facts)
+  return { clock: realClock(), dice: realDice(), disk: realDisk(), log: forward }
 }

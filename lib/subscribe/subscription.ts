@@ -1,11 +1,12 @@
+/** Public types of `subscribe()`. */
 import type { ParamValue } from '../records/ota-json/types.ts'
 import type { EraPhase } from '../rollout/eras/step.ts'
 
-/** A release as an app sees it; ids are z32 text. */
+/** A release. Ids are z32 strings. */
 export interface ReleaseInfo {
   readonly id: string
   readonly channel: string
-  /** Order within the channel: epoch first, then seq. `label` is for people only. */
+  /** Releases in a channel are ordered by `epoch`, then `seq`. `label` is for display only. */
   readonly epoch: number
   readonly seq: number
   readonly label: string
@@ -15,17 +16,17 @@ export interface ReleaseInfo {
   readonly bytes: number | null
 }
 
-/** A release was admitted: it meets its quorum under the current trust. Not yet your turn. */
+/** A release met its signature threshold. Wait for `turn` before installing it. */
 interface ReleaseEvent {
   readonly tag: 'release'
   readonly release: ReleaseInfo
 }
 
-/** A node at this place in the order may install the release now. */
+/** The rollout has reached this node, which may now install the release. */
 interface TurnEvent {
   readonly tag: 'turn'
   readonly release: ReleaseInfo
-  /** Nothing was said to run yet, so this is a first install, outside the plan. */
+  /** No release is running yet, so this first install bypasses the rollout plan. */
   readonly first: boolean
 }
 
@@ -36,115 +37,115 @@ interface FetchedEvent {
   readonly folder: string
 }
 
-/** Bytes of a release come in; told about once a second, and at the last block. */
+/** Download progress, emitted about once a second and on completion. */
 interface ProgressEvent {
   readonly tag: 'progress'
   readonly release: ReleaseInfo
-  /** Bytes that came over the network, and how many it will be on the way that is taken. */
+  /** Bytes received so far, out of `bytesNeeded` for the chosen download strategy. */
   readonly bytes: number
   readonly bytesNeeded: number
-  /** Bytes per second, over the last five. */
+  /** Bytes per second over the last five seconds. */
   readonly rate: number
   readonly peers: number
-  /** At that rate; null while nothing comes. */
+  /** Estimated time remaining; null while stalled. */
   readonly msLeft: number | null
 }
 
-/** Nobody may start the release: the fleet halted it, or a quorum aborted it. */
+/** The release must not be started: the fleet halted it or a quorum aborted it. */
 interface HaltedEvent {
   readonly tag: 'halted'
   readonly release: ReleaseInfo
-  /** The app said that it runs this release, and should go back to the one before. */
+  /** The app is running this release and should roll back. */
   readonly undo: boolean
-  /** With `undo`: the id of the one before. */
+  /** With `undo`, the id of the previous release. */
   readonly back: string | null
 }
 
-/** How far the news of this node can be trusted to be the newest. */
+/** How up to date this node's view of the network is. */
 export interface Freshness {
-  /** `none`: the network lists no beacon, and nothing but the expiry of its trust is known. */
+  /** `none`: the network lists no beacon, so only the trust's expiry applies. */
   readonly state: 'none' | 'fresh' | 'stale' | 'frozen'
-  /** Age of the newest beacon in ms; null: none was heard yet, or there is none. */
+  /** Age of the newest beacon; null if none was received. */
   readonly ageMs: number | null
-  /** Most beacons name statements that no peer shows: no turn is told meanwhile. */
+  /** Most beacons announce statements that no peer provides. No `turn` is emitted meanwhile. */
   readonly withheld: boolean
 }
 
-/** The state of freshness changed. Stale or frozen, nothing that runs is touched. */
+/** Freshness changed. The running release is never affected. */
 interface FreshnessEvent {
   readonly tag: 'freshness'
   readonly freshness: Freshness
 }
 
-/** Brakes began or ceased to act on a release: its rollout stands still meanwhile. */
+/** Brakes paused a release's rollout, or stopped doing so. */
 interface BrakeEvent {
   readonly tag: 'brake'
   readonly release: ReleaseInfo
-  /** When they stop acting if nothing else happens, unix ms; null: they act no more. */
+  /** When the brakes expire (unix ms); null if they no longer apply. */
   readonly untilMs: number | null
 }
 
-/** Builders said something new about a release for this platform. */
+/** A release's attestations for this platform changed. */
 interface AttestedEvent {
   readonly tag: 'attested'
   readonly release: ReleaseInfo
-  /** Organisations that built the signed tree, each once. */
+  /** The distinct organisations that reproduced the signed tree. */
   readonly organisations: readonly string[]
-  /** A builder got another tree, and no resume has lifted that: nobody starts the release. */
+  /** A builder produced a different tree, which blocks the release until a resume. */
   readonly disputed: boolean
 }
 
-/** A connected peer. Whatever the verdict, it is given statements and bytes. */
+/** A connected peer. It is served statements and data regardless of its verdict. */
 export interface PeerInfo {
-  /** Key of its connections, z32: the `remotePublicKey` of the stream. */
+  /** The connection's `remotePublicKey`, in z32. */
   readonly key: string
-  /** What it says it runs; null: nothing, or it does not say. */
+  /** The release it reports running, or null. */
   readonly running: {
     readonly channel: string
     readonly epoch: number
     readonly seq: number
   } | null
   /**
-   * `behind`: older than what the fleet has completed. `ahead`: newer than anything heard of here,
-   * as of who has just upgraded. `unadmitted`: never signed by a quorum; not listened to.
+   * `behind`: older than the last completed rollout. `ahead`: newer than any release known here, as
+   * after a recent upgrade. `unadmitted`: not signed by a quorum; the peer is ignored.
    */
   readonly verdict: 'none' | 'current' | 'behind' | 'ahead' | 'unadmitted'
 }
 
-/** A peer came with a release worth a word, or changed it. An app may refuse to talk to it. */
+/** A peer's verdict became known or changed. The app may use it to refuse the peer. */
 interface PeerEvent {
   readonly tag: 'peer'
   readonly peer: PeerInfo
 }
 
-/** An era: behaviour that every node of the network switches at one moment. */
+/** A behaviour change that every node in the network makes at the same time. */
 export interface EraInfo {
   readonly name: string
-  /** `active`: it has begun, and never ends. The others are named in docs/eras.md. */
+  /** `active` is permanent. See docs/eras.md for the other phases. */
   readonly phase: EraPhase
-  /** When it begins: `time:N` in unix ms, or a counter as `height:N`; null: nobody has said. */
+  /** When it begins: `time:N` (unix ms) or a counter such as `height:N`; null if unscheduled. */
   readonly date: string | null
-  /** It is among the `eras` of the options. */
+  /** Whether it is listed in the `eras` option. */
   readonly supported: boolean
 }
 
-/** An era was announced, dated, or began: with phase `active` switch to its behaviour now. */
+/** An era was announced, scheduled or activated. Switch behaviour when its phase is `active`. */
 interface EraEvent {
   readonly tag: 'era'
   readonly era: EraInfo
 }
 
-/** Operators vote on a release that asks for it; told at each change. */
+/** The vote tally changed for a release that requires votes. */
 interface VotesEvent {
   readonly tag: 'votes'
   readonly release: ReleaseInfo
-  /** Weight for it, against it, and of all that may vote. */
+  /** Vote weights. `of` is the total eligible weight. */
   readonly yes: number
   readonly no: number
   readonly of: number
-  /** Later votes count for nothing; unix ms. */
+  /** The voting deadline, in unix ms. */
   readonly untilMs: number
-  /** `short`: closed, and too few were for it. */
+  /** `short`: voting closed with too few in favour. */
   readonly result: 'open' | 'accepted' | 'refused' | 'short'
 }
 
@@ -168,7 +169,7 @@ export type SubscriptionEventOf<T extends SubscriptionEventTag> = Extract<
   { readonly tag: T }
 >
 
-/** Why a release failed here: it ended by itself, was unwell, or could not take over the data. */
+/** Why a release failed: it exited, was unhealthy, or could not migrate its data. */
 export type FailureCause = 'crash' | 'health' | 'migration'
 
 export interface FetchOptions {
@@ -177,74 +178,75 @@ export interface FetchOptions {
   readonly reuse?: readonly string[]
 }
 
-/** One network, followed. Iterating gives each event from the moment the iteration began. */
+/** A subscription to one network. Iterate it to receive events. */
 export interface Subscription extends AsyncIterable<SubscriptionEvent> {
   /** The network id, z32. */
   readonly network: string
-  /** Settles when statements are read and the swarm is joined, or rejects with `OtaError`. */
+  /**
+   * Resolves once stored statements are loaded and the swarm is joined. Rejects with `OtaError`.
+   */
   ready(): Promise<void>
-  /** Calls `listener` at each such event; the returned function ends that. */
+  /** Adds a listener. Returns a function that removes it. */
   on<T extends SubscriptionEventTag>(
     tag: T,
     listener: (event: SubscriptionEventOf<T>) => void
   ): () => void
-  /** Settles with the next such event, and rejects if the subscription ends before. */
+  /** Resolves to the next event with this tag. Rejects if the subscription ends first. */
   once<T extends SubscriptionEventTag>(tag: T): Promise<SubscriptionEventOf<T>>
   /** Admitted releases of the channel, newest first. */
   releases(): readonly ReleaseInfo[]
   /**
-   * Parameters of the release that runs (`running`), by name: its own, else those in force before,
-   * else defaults. Empty for a release that was not fetched here, or declares none.
+   * The running release's parameters: its own values, else the previous ones, else defaults. Empty
+   * if the release declares none or was not fetched by this subscription.
    */
   params(): Readonly<Record<string, ParamValue>>
-  /** Who is connected, and what runs there; none before `ready()`. */
+  /** The connected peers; empty before `ready()`. */
   peers(): readonly PeerInfo[]
-  /** Eras that have begun or may begin, in that order. */
+  /** Active and upcoming eras, in order. */
   eras(): readonly EraInfo[]
-  /** Tells a counter that eras may be dated by, as the height of a block about to be handled. */
+  /** Reports a counter that can activate eras, such as the height of the next block. */
   count(counter: string, value: number): void
   /**
-   * Votes on a release that asks for votes, for the slot of this program; a later vote replaces an
-   * earlier one. False: exactly this was said before. Rejects with `NOTHING_TO_DO` (no vote is
-   * asked for), `NOT_ELIGIBLE` (no slot that may vote), `VOTE_CLOSED`.
+   * Votes on a release, replacing any earlier vote. Returns false if the vote is unchanged. Rejects
+   * with `NOTHING_TO_DO` (no vote required), `NOT_ELIGIBLE` (no voting slot) or `VOTE_CLOSED`.
    */
   vote(release: string, choice: VoteChoice, reason?: string): Promise<boolean>
-  /** How fresh the news is now; `none` before `ready()`. */
+  /** The current freshness; `none` before `ready()`. */
   freshness(): Freshness
   /**
-   * Brings the files of a release into `folder`, which must not exist yet. All of them are checked
-   * before the folder appears. Rejects with `OtaError`: `NOT_ELIGIBLE` (none for this platform),
-   * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT`, `HASH_MISMATCH` and their like.
+   * Downloads a release into `folder`, which must not exist and appears only after every file is
+   * verified. Rejects with an `OtaError` such as `NOT_ELIGIBLE` (no artifact for this platform),
+   * `THRESHOLD_NOT_MET`, `NO_PEERS`, `TIMEOUT` or `HASH_MISMATCH`.
    */
   fetch(release: string, folder: string, options?: FetchOptions): Promise<void>
-  /** Says what the app runs now; kept over restarts. Turns are judged from there. */
+  /** Records the release that the app is running. It is persisted and determines future turns. */
   running(release: string | null): void
-  /** The id of what the app said last that it runs, also before a restart; null: nothing yet. */
+  /** The id last passed to `running`, even before a restart; null if none. */
   runs(): string | null
   /**
-   * Says that a release failed here. Its turn is not told again, but for the one retry that a small
-   * fleet grants; if the app ran it, it counts as back on the one before. A program with an invite
-   * tells the fleet, which halts a release that fails too often.
+   * Reports that a release failed. It gets no further `turn`, except for the single retry in a
+   * small fleet. If it was running, the app is assumed to be back on the previous release. With an
+   * invite the failure is published, and enough failures halt the rollout.
    */
   failed(release: string, cause: FailureCause): void
   /**
-   * Ends all connections and opens none until `resume`, for a device that goes to sleep or saves
-   * power. With an own swarm only the topic is left: its connections are the app's.
+   * Disconnects until `resume`, for example while a device sleeps. With the `swarm` option, only
+   * leaves the topic and keeps the app's connections open.
    */
   suspend(): Promise<void>
-  /** Finds its peers again, at once. */
+  /** Reconnects immediately. */
   resume(): Promise<void>
-  /** Leaves the network. What the app handed in stays open. Calling it twice is fine. */
+  /** Leaves the network. A store or swarm supplied by the app stays open. Idempotent. */
   close(): Promise<void>
 }
 
-/** A corestore of the app. Upswell opens sessions in it and never closes it. */
+/** The app's corestore. Upswell opens sessions on it and never closes it. */
 export interface OwnStore {
   session(): object
   replicate(stream: object): unknown
 }
 
-/** A hyperswarm of the app. Upswell joins its topic on it, leaves it, and never destroys it. */
+/** The app's hyperswarm. Upswell joins and leaves its own topic and never destroys the swarm. */
 export interface OwnSwarm {
   readonly connections: Iterable<object>
   join(topic: Uint8Array, options?: object): object
@@ -255,30 +257,32 @@ export interface OwnSwarm {
 export interface SubscribeOptions {
   /** The network id, or a join string `network@version:trustId` with a checkpoint. */
   readonly network: string
-  /** Where statements and keys of this node are kept; made if it is not there. */
+  /** Directory for this node's statements and keys. Created if missing. */
   readonly folder: string
   /** Default `stable`. */
   readonly channel?: string
-  /** Default: that of this process, as in `linux-x64`. */
+  /** Default: the current platform, such as `linux-x64`. */
   readonly platform?: string
-  /** The release the app runs, if it never said so before. */
+  /** The running release, used only if none has been recorded. */
   readonly running?: string
   /**
-   * The text of an invite file (`ota-publish invite`). With one this program is a member: it takes
-   * its turn in every plan, and how it fares is measured. Without, it follows what others found.
+   * The text of an invite file (`ota-publish invite`). It makes this program a member that takes
+   * part in rollout stages and reports results. Without one, it follows the members' results.
    */
   readonly invite?: string
-  /** Slot of the invite, from 0. Default: one by dice; two programs in one slot are not counted. */
+  /** The invite slot, from 0. Default: random. Programs that share a slot are not counted. */
   readonly slot?: number
-  /** Names of the eras that this program can live in. */
+  /** Names of the eras that this program supports. */
   readonly eras?: readonly string[]
-  /** An own corestore; without one a store is kept in `folder`. */
+  /** An existing corestore. Default: a new one in `folder`. */
   readonly store?: OwnStore
-  /** An own hyperswarm; `peers`, `bootstrap`, `host` and `port` are then the app's own matter. */
+  /**
+   * An existing hyperswarm. The app then manages `peers`, `bootstrap`, `host` and `port` itself.
+   */
   readonly swarm?: OwnSwarm
   /** `HOST:PORT#KEY` of peers that are always dialled. */
   readonly peers?: readonly string[]
-  /** `HOST:PORT` of DHT entries in place of the public ones; an empty list: `peers` alone. */
+  /** `HOST:PORT` of DHT bootstrap nodes to replace the public ones. Empty: use only `peers`. */
   readonly bootstrap?: readonly string[]
   /** Address to bind; on a loopback address nothing leaves the machine. Default: all. */
   readonly host?: string
@@ -286,6 +290,6 @@ export interface SubscribeOptions {
   readonly port?: number
   /** Ends the subscription when aborted. */
   readonly signal?: AbortSignal
-  /** Hears what happens inside, one event name with its facts. */
+  /** Receives internal log events. */
   readonly log?: (event: string, facts?: object) => void
 }

@@ -4,17 +4,17 @@ import type { KnownRelease } from '../trust/belief/known.ts'
 import type { Events } from './events.ts'
 import { describe } from './info.ts'
 
-interface Now {
+interface DecisionContext {
   readonly nowMs: number
-  /** The release the app ran before, z32. */
+  /** The z32 id of the previous release. */
   readonly previous: string | null
 }
 
-/** Makes events of decisions: each thing is told once, however often it is decided. */
+/** Emits `release`, `turn` and `halted` events from rollout decisions, without duplicates. */
 export class Teller {
   readonly #events: Events
   readonly #platform: string
-  readonly #told = new Set<string>()
+  readonly #emitted = new Set<string>()
   readonly #turns = new Set<string>()
 
   constructor(events: Events, platform: string) {
@@ -22,8 +22,8 @@ export class Teller {
     this.#platform = platform
   }
 
-  /** `admitted` is the channel's, newest first; older releases are told before newer ones. */
-  tell({ halted, act }: Decision, admitted: readonly KnownRelease[], now: Now): void {
+  /** `admitted` holds the channel's releases, newest first. Events are emitted oldest first. */
+  tell({ halted, act }: Decision, admitted: readonly KnownRelease[], context: DecisionContext): void {
     for (const known of admitted.toReversed()) {
       const hex = toHex(known.id)
       const release = describe(known, this.#platform)
@@ -36,33 +36,33 @@ export class Teller {
     if (act.tag !== 'undo' && act.tag !== 'upgrade') return
     const known = admitted.find(({ id }) => equal(id, act.release))
     if (known === undefined) return
-    if (act.tag === 'upgrade') this.#tellTurn(known, act.first)
-    // The whole fleet would go back in one second: each node has its own moment (S106).
-    else if (act.atMs <= now.nowMs) this.#tellUndo(known, now.previous)
+    if (act.tag === 'upgrade') this.#emitTurn(known, act.first)
+    // Rollbacks are staggered so that the fleet does not restart all at once (S106).
+    else if (act.atMs <= context.nowMs) this.#emitUndo(known, context.previous)
   }
 
-  /** Lets the turn of a release, or of all with null, be told again. */
+  /** Allows `turn` to be emitted again for one release, or for all if `id` is null. */
   turnAgain(id: Bytes | null): void {
     if (id === null) this.#turns.clear()
     else this.#turns.delete(toHex(id))
   }
 
-  #tellTurn(known: KnownRelease, first: boolean): void {
+  #emitTurn(known: KnownRelease, first: boolean): void {
     const hex = toHex(known.id)
     if (this.#turns.has(hex)) return
     this.#turns.add(hex)
     this.#events.emit({ tag: 'turn', release: describe(known, this.#platform), first })
   }
 
-  #tellUndo(known: KnownRelease, back: string | null): void {
+  #emitUndo(known: KnownRelease, back: string | null): void {
     if (!this.#isNew(`undo ${toHex(known.id)}`)) return
     const release = describe(known, this.#platform)
     this.#events.emit({ tag: 'halted', release, undo: true, back })
   }
 
-  #isNew(what: string): boolean {
-    if (this.#told.has(what)) return false
-    this.#told.add(what)
+  #isNew(key: string): boolean {
+    if (this.#emitted.has(key)) return false
+    this.#emitted.add(key)
     return true
   }
 }

@@ -6,7 +6,7 @@ import type { Moment } from '../../rollout/decide/against.ts'
 import { releaseOf } from '../../trust/belief/settle.ts'
 import type { AssentView } from '../views.ts'
 
-/** What others than the signers say of a release: shadows, votes, and the key it names. */
+/** Summarizes a release's shadow results, votes and endorsement for `status`. */
 export function assentView(
   moment: Pick<Moment, 'pool' | 'believed' | 'nowMs'>,
   release: Bytes
@@ -17,21 +17,21 @@ export function assentView(
   const { ok, failed, unable } = pool.shadows(hex)
   const shadows = ok + failed + unable === 0 ? null : { ok, failed, unable }
   if (policy === undefined) return { shadows, votes: null, endorsement: null }
-  const counted = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
+  const tally = policy.others.votesNeedPpm === 0 ? null : pool.votes(hex)
   const vote = votesNow(moment, hex, policy)
   const endorsed = endorsedNow(moment, hex, policy)
-  const isNamed = endorserOf(policy.ext) !== 'none'
+  const hasEndorser = endorserOf(policy.ext) !== 'none'
   return {
     shadows,
-    votes: counted && {
-      yes: counted.yes,
-      no: counted.no,
-      abstain: counted.abstain,
-      of: counted.of,
-      endMs: counted.endMs,
+    votes: tally && {
+      yes: tally.yes,
+      no: tally.no,
+      abstain: tally.abstain,
+      of: tally.of,
+      endMs: tally.endMs,
       accepted: vote.ok,
       text: vote.text
     },
-    endorsement: isNamed ? { given: endorsed.ok, text: endorsed.text } : null
+    endorsement: hasEndorser ? { given: endorsed.ok, text: endorsed.text } : null
   }
 }

@@ -27,82 +27,81 @@ export interface ErasParts {
   readonly changed: () => void
 }
 
-/** A counter may be there at any moment, and all nodes are to switch with it. */
-const countEveryMs = 250
-const lookAtLeastMs = HOUR
+/** Counters are polled often so that all nodes switch at nearly the same value. */
+const counterPollMs = 250
+const maxIntervalMs = HOUR
 
-const ahead: ReadonlySet<string> = new Set(['announced', 'dated', 'signalling', 'locked-in'])
+const upcomingPhases: ReadonlySet<string> = new Set(['announced', 'dated', 'signalling', 'locked-in'])
 
 /**
- * Eras on one node: what has begun is written down before anybody is told, then apps hear of it,
- * and one that does not support it stops. Looked at when the daemon starts, at every event and at
- * the date itself.
+ * Manages eras on a node: persists each activation, notifies the app, and stops an app that does
+ * not support it. Runs at startup, after every event, and at each era's date.
  */
 export class Eras {
-  readonly #given: ErasParts
+  readonly #deps: ErasParts
   #memory: EraMemory
   #states: readonly EraState[] = []
-  /** By release; a tree never changes. */
+  /** Supported eras by release. Safe to cache because trees are immutable. */
   readonly #supports = new Map<string, readonly string[]>()
-  /** As apps were told last; null: not by this process. */
+  /** The list last sent to the app; null before the first. */
   #list: readonly string[] | null = null
   #isStopped = false
-  /** The hour in which what is missing was said last. */
-  #warnedIn = 0
+  /** The hour of the last unsupported-era warning. */
+  #lastWarningHour = 0
   #cancelTimer: () => void = () => undefined
 
-  constructor(given: ErasParts) {
-    this.#given = given
-    this.#memory = erasNote.read(given.parts.machine.notes)
+  constructor(deps: ErasParts) {
+    this.#deps = deps
+    this.#memory = erasNote.read(deps.parts.machine.notes)
   }
 
   close(): void {
     this.#cancelTimer()
   }
 
-  /** Alarms that stand now. */
+  /** Active alarm codes. */
   get codes(): readonly Code[] {
     return this.#isStopped ? ['ERA_UNSUPPORTED'] : []
   }
 
-  /** Releases that an era in force forbids to run, with what they lack. */
+  /** Releases that do not support an active era, with an explanation. */
   get unfit(): readonly Unfit[] {
     return [...this.#supports].flatMap(([release, eras]) => {
-      const lacks = this.#active.filter((name) => !eras.includes(name))
-      const text = `it does not support the era ${lacks.join(', ')}, which is in force`
-      return lacks.length === 0 ? [] : [{ release, text }]
+      const missing = this.#active.filter((name) => !eras.includes(name))
+      const text = `it does not support the era ${missing.join(', ')}, which is in force`
+      return missing.length === 0 ? [] : [{ release, text }]
     })
   }
 
-  /** What stands against a release here, or null. */
+  /** The guard result that blocks a release, or null if no era does. */
   against(release: string): Guarded | null {
-    const lacks = this.unfit.find((one) => one.release === release)
-    if (lacks === undefined) return null
-    return { tag: 'withhold', why: lacks.text, code: 'ERA_UNSUPPORTED' }
+    const unsupported = this.unfit.find((entry) => entry.release === release)
+    if (unsupported === undefined) return null
+    return { tag: 'withhold', why: unsupported.text, code: 'ERA_UNSUPPORTED' }
   }
 
-  /** What a decision needs to know. */
+  /** Era inputs for the rollout decision. */
   get facts(): EraFacts {
     const running = this.#running
     const dates = this.#states
       .filter(({ phase, plan }) => phase !== 'active' && this.#isSupported(plan.name, running))
       .flatMap(({ plan }) => (plan.date?.source === 'time' ? [plan.date.atMs] : []))
-      .filter((ms) => ms > this.#given.nowMs())
+      .filter((ms) => ms > this.#deps.nowMs())
     return {
       bits: this.#bits(),
-      ahead: this.#states.some(({ phase }) => ahead.has(phase)),
+      ahead: this.#states.some(({ phase }) => upcomingPhases.has(phase)),
       active: this.#active,
       nextMs: dates.length === 0 ? null : Math.min(...dates)
     }
   }
 
-  /** For `status`: every era that has begun or may begin. */
+  /** Active and upcoming eras, for `status`. */
   get view(): readonly EraView[] {
-    const { parts, nowMs } = this.#given
-    const heard = heardFrom(parts.pool, nowMs())
+    const { parts, nowMs } = this.#deps
+    const signals = heardFrom(parts.pool, nowMs())
     const running = this.#running
     return this.#states.map(({ plan, phase, begunMs, waitsForClock }) => {
-      const share = shareOf(heard.now, plan.bit, heard.nodes)
+      const share = shareOf(signals.now, plan.bit, signals.nodes)
       return {
         name: plan.name,
         phase,
@@ -117,9 +116,9 @@ export class Eras {
     })
   }
 
-  /** Within the queue only. Durable first, then the apps, then the one that must stop. */
+  /** Persists changes, notifies the app, then stops it if necessary. Must run on the queue. */
   async look(): Promise<void> {
-    const { clock, parts, queue, nowMs, changed } = this.#given
+    const { clock, parts, queue, nowMs, changed: onChange } = this.#deps
     const { believed } = parts.authority
     const before = this.#states
     const plans = believed.trust === null ? null : erasOf(believed)
@@ -128,7 +127,7 @@ export class Eras {
       memory: this.#memory,
       nowMs: nowMs(),
       isClockOff: isClockOff(parts.wire.clockSkewMs()),
-      counters: this.#isCounted(plans) ? ((await parts.eras?.counters()) ?? {}) : {},
+      counters: this.#needsCounters(plans) ? ((await parts.eras?.counters()) ?? {}) : {},
       backing: (plan) => (parts.wire.settled(0) ? backingOf(parts.pool, plan, nowMs()) : unheard)
     })
     if (step.memory !== this.#memory) {
@@ -136,24 +135,24 @@ export class Eras {
       this.#memory = step.memory
     }
     this.#states = step.eras
-    await this.#learn()
-    await this.#tellApps()
-    this.#tellChanges(before)
+    await this.#loadSupportedEras()
+    await this.#notifyApps()
+    this.#publishChanges(before)
     await this.#park()
     this.#cancelTimer()
-    const waitMs = Math.min(lookAtLeastMs, Math.max(1, (step.untilMs ?? Infinity) - nowMs()))
+    const waitMs = Math.min(maxIntervalMs, Math.max(1, (step.untilMs ?? Infinity) - nowMs()))
     if (step.untilMs === null && !step.countsOn) return
-    this.#cancelTimer = clock.after(step.countsOn ? countEveryMs : waitMs, () => {
+    this.#cancelTimer = clock.after(step.countsOn ? counterPollMs : waitMs, () => {
       queue.push(async () => {
         const last = this.#states
         await this.look()
-        if (phasesOf(last) !== phasesOf(this.#states)) changed()
+        if (phaseKey(last) !== phaseKey(this.#states)) onChange()
       })
     })
   }
 
-  /** An era waits for a counter: only then the app is asked for it. */
-  #isCounted(plans: readonly EraPlan[] | null): boolean {
+  /** Whether a pending era depends on a counter. The app is polled only then. */
+  #needsCounters(plans: readonly EraPlan[] | null): boolean {
     const { eras } = this.#memory
     const begun = eras.filter(({ begunMs }) => begunMs !== null).map(({ plan }) => plan.name)
     return [...(plans ?? []), ...eras.map(({ plan }) => plan)].some(
@@ -162,23 +161,23 @@ export class Eras {
   }
 
   get #running(): string | null {
-    return this.#given.hands.state.pointer?.release ?? null
+    return this.#deps.hands.state.pointer?.release ?? null
   }
 
   get #active(): readonly string[] {
     return this.#states.filter(({ phase }) => phase === 'active').map(({ plan }) => plan.name)
   }
 
-  /** Null: nobody knows what that release supports. */
+  /** Null if the release's supported eras are unknown. */
   #isSupported(era: string, release: string | null): boolean | null {
     const eras = release === null ? undefined : this.#supports.get(release)
     return eras === undefined ? null : eras.includes(era)
   }
 
-  /** Reads what the releases of this machine support, each once. */
-  async #learn(): Promise<void> {
-    const { hands, parts } = this.#given
-    const { pointer, op } = hands.state
+  /** Loads the supported eras of the current, previous and incoming releases. */
+  async #loadSupportedEras(): Promise<void> {
+    const { hands: executor, parts } = this.#deps
+    const { pointer, op } = executor.state
     if (this.#states.length === 0) return
     for (const release of [pointer?.release, pointer?.prev?.release, op?.release]) {
       if (release === undefined || this.#supports.has(release)) continue
@@ -190,77 +189,77 @@ export class Eras {
   #bits(): number {
     const running = this.#running
     const supports = (era: string): boolean => this.#isSupported(era, running) === true
-    return eraBitsOf(this.#states, this.#memory, { nowMs: this.#given.nowMs(), supports })
+    return eraBitsOf(this.#states, this.#memory, { nowMs: this.#deps.nowMs(), supports })
   }
 
-  async #tellApps(): Promise<void> {
-    const list = this.#states.flatMap(lineOf)
+  async #notifyApps(): Promise<void> {
+    const list = this.#states.flatMap(listLine)
     if (this.#states.length === 0 || list.join() === this.#list?.join()) return
     const before = this.#list ?? []
-    const gone = before
+    const removed = before
       .map((line) => line.split(' ')[1] ?? '')
       .filter((name) => !list.some((line) => line.split(' ')[1] === name))
-    const news = list.filter((line) => !before.includes(line))
+    const added = list.filter((line) => !before.includes(line))
     this.#list = list
-    await this.#given.parts.eras?.tell(list, [...gone.map((name) => `off ${name}`), ...news])
+    await this.#deps.parts.eras?.tell(list, [...removed.map((name) => `off ${name}`), ...added])
   }
 
-  #tellChanges(before: readonly EraState[]): void {
-    const { teller, nowMs } = this.#given
+  #publishChanges(before: readonly EraState[]): void {
+    const { teller: events, nowMs } = this.#deps
     for (const { plan, phase } of this.#states) {
-      const was = before.find((one) => one.plan.name === plan.name)?.phase
-      if (was === phase) continue
+      const previousPhase = before.find((entry) => entry.plan.name === plan.name)?.phase
+      if (previousPhase === phase) continue
       const at = plan.date === null ? '' : dateText(plan.date)
-      teller.tell('era', { era: plan.name, phase, at })
+      events.tell('era', { era: plan.name, phase, at })
     }
     const hour = Math.floor(nowMs() / HOUR)
     const running = this.#running
     const missing = this.#states.filter(
-      ({ plan, phase }) => ahead.has(phase) && this.#isSupported(plan.name, running) === false
+      ({ plan, phase }) => upcomingPhases.has(phase) && this.#isSupported(plan.name, running) === false
     )
-    const isNews = phasesOf(before) !== phasesOf(this.#states)
-    if (missing.length === 0 || (hour === this.#warnedIn && !isNews)) return
-    this.#warnedIn = hour
+    const hasChanged = phaseKey(before) !== phaseKey(this.#states)
+    if (missing.length === 0 || (hour === this.#lastWarningHour && !hasChanged)) return
+    this.#lastWarningHour = hour
     for (const { plan } of missing) {
       const at = plan.date === null ? 'no date yet' : dateText(plan.date)
-      const what = `the release that runs does not support the era "${plan.name}" (${at})`
-      const text = `${what}: its app stops when that begins`
-      teller.tell('era-unsupported', { era: plan.name, release: running, text })
+      const problem = `the running release does not support the era "${plan.name}" (${at})`
+      const text = `${problem}: the app will stop when it begins`
+      events.tell('era-unsupported', { era: plan.name, release: running, text })
     }
   }
 
-  /** What may not run stops, and starts again with a release that may. */
+  /** Tells the state machine which releases must not run. */
   async #park(): Promise<void> {
-    const { hands, teller } = this.#given
-    const { pointer, op, parked, slots, live } = hands.state
+    const { hands: executor, teller: events } = this.#deps
+    const { pointer, op, parked, slots, live } = executor.state
     const known = [pointer?.release, pointer?.prev?.release, op?.release]
     const unfit = this.unfit.filter(({ release }) => known.includes(release))
     const releases = unfit.map(({ release }) => release)
-    const mine = unfit.find(({ release }) => release === pointer?.release)
-    if (mine !== undefined && !this.#isStopped) {
-      teller.tell('alarm', { code: 'ERA_UNSUPPORTED', text: `the app stops: ${mine.text}` })
-    } else if (mine === undefined && this.#isStopped) {
-      teller.tell('over', { code: 'ERA_UNSUPPORTED' })
+    const installed = unfit.find(({ release }) => release === pointer?.release)
+    if (installed !== undefined && !this.#isStopped) {
+      events.tell('alarm', { code: 'ERA_UNSUPPORTED', text: `the app stops: ${installed.text}` })
+    } else if (installed === undefined && this.#isStopped) {
+      events.tell('over', { code: 'ERA_UNSUPPORTED' })
     }
-    this.#isStopped = mine !== undefined
+    this.#isStopped = installed !== undefined
     const status = slots[live]?.status
     const isUp = status !== undefined && status !== 'down' && status !== 'ending'
     const isSame = releases.join() === parked.join()
-    if (isSame && !(mine !== undefined && isUp)) return
-    // A hand-over comes to its end first; its last step is looked at again.
+    if (isSame && !(installed !== undefined && isUp)) return
+    // Let the handover finish; its last step triggers another reconcile.
     if (op !== null && ['cutover', 'back', 'committed'].includes(op.state)) return
-    await hands.step({ tag: 'park', releases })
+    await executor.step({ tag: 'park', releases })
   }
 }
 
-function phasesOf(states: readonly EraState[]): string {
+function phaseKey(states: readonly EraState[]): string {
   return states.map(({ plan, phase }) => `${plan.name} ${plan.seq} ${phase}`).join()
 }
 
-/** One line of the list that apps read; eras that nobody waits for are not on it. */
-function lineOf({ plan, phase }: EraState): readonly string[] {
+/** An era's line in the app's era list; none unless it is active or upcoming. */
+function listLine({ plan, phase }: EraState): readonly string[] {
   if (phase === 'active') return [`active ${plan.name}`]
-  if (!ahead.has(phase)) return []
+  if (!upcomingPhases.has(phase)) return []
   const isFixed = phase === 'dated' || phase === 'locked-in'
   const date = isFixed && plan.date !== null ? ` ${dateText(plan.date)}` : ''
   return [`${date === '' ? 'announced' : 'dated'} ${plan.name}${date}`]

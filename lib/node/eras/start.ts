@@ -5,7 +5,6 @@ import type { Believed } from '../../trust/belief/believed.ts'
 import type { EraPorts } from './ports.ts'
 import { erasNote } from '../notes.ts'
 
-/** What a daemon knows before it starts anything. */
 export interface AtStart {
   readonly believed: Believed
   readonly nowMs: number
@@ -13,9 +12,9 @@ export interface AtStart {
 }
 
 /**
- * Those of `releases` that may not run: an era may have come while nobody was here, so it is asked
- * before the app is started and needs no network. Counters are not known yet, and what a fleet has
- * to confirm is not begun by one node.
+ * Returns the `releases` that an active era forbids. Runs offline before the app starts, because an
+ * era may have begun while the daemon was down. Eras that need a counter or the fleet's
+ * confirmation are not activated here.
  */
 export async function parkedAtStart(
   notes: ReadonlyMap<string, string>,

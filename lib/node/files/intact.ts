@@ -4,26 +4,26 @@ import { MINUTE } from '../../base/units.ts'
 import { inBackground } from '../../base/life.ts'
 import type { NodeParts } from '../ports.ts'
 
-/** The app and the network come first after a start. */
-const waitMs = MINUTE
+/** Delay that lets the app and the network start first. */
+const delayMs = MINUTE
 
 export interface IntactParts {
   readonly verify: NodeParts['verify']
-  /** Name of the release that runs now, or null. */
+  /** The id of the running release, or null. */
   readonly runs: () => string | null
   readonly alarm: (code: Code, text: string) => void
 }
 
 /**
- * Looks once in the life of a daemon whether the files of what runs are still what was signed; they
- * may have been changed since they were placed. The returned function ends it.
+ * Checks once after startup that the running release's files still match the signed tree. Returns a
+ * function that cancels the check.
  */
 export function lookAtFiles(clock: Clock, { verify, runs, alarm }: IntactParts): () => void {
-  const look = async (): Promise<void> => {
+  const check = async (): Promise<void> => {
     const release = runs()
     const reason = release === null ? null : await verify?.(release)
     if (release === null || reason !== 'tree-rule' || runs() !== release) return
     alarm('HASH_MISMATCH', `files of release ${release.slice(0, 8)} are not what was signed`)
   }
-  return clock.after(waitMs, () => void look().catch(inBackground))
+  return clock.after(delayMs, () => void check().catch(inBackground))
 }

@@ -11,7 +11,7 @@ export interface OperatorParts {
   readonly queue: Queue
   readonly hands: Hands
   readonly teller: Teller
-  /** What a release lacks here, in words; asked once it was found not eligible. */
+  /** Describes the unmet requirements of a release that was found ineligible. */
   readonly unfitText: (release: string) => Promise<string>
   readonly changed: () => void
 }
@@ -21,145 +21,145 @@ const labelPattern = /^[a-z0-9][a-z0-9._-]{0,31}$/
 const valuePattern = /^[A-Za-z0-9._-]{0,64}$/
 
 /**
- * The operator's side of one node: what was said and holds until it is taken back, kept in the
- * journal. It says no and never yes to what signers, fleet or guards refuse.
+ * Stores the operator's holds, pins, skips, approvals and labels in the journal. These can block a
+ * release but never permit one that the signers, the fleet or the guards refuse.
  */
 export class Operator {
-  readonly #parts: OperatorParts
-  #words: Words
-  /** Found anew by each process: machine, configuration and this program may have changed. */
+  readonly #deps: OperatorParts
+  #overrides: Words
+  /** Not persisted, because the host, configuration or daemon may change between starts. */
   #unfit: readonly Unfit[] = []
 
-  constructor(parts: OperatorParts) {
-    this.#parts = parts
-    this.#words = overridesNote.read(parts.machine.notes)
-    parts.teller.onEvent((event, facts) => this.#hear(event, facts))
+  constructor(deps: OperatorParts) {
+    this.#deps = deps
+    this.#overrides = overridesNote.read(deps.machine.notes)
+    deps.teller.onEvent((event, facts) => this.#onEvent(event, facts))
   }
 
   get words(): Words {
-    return this.#words
+    return this.#overrides
   }
 
   get unfit(): readonly Unfit[] {
     return this.#unfit
   }
 
-  /** When the hold that stands ends by itself, or null. */
+  /** When the active hold expires, or null. */
   get holdEndMs(): number | null {
-    return holdEndMs(this.#parts.hands.state, this.#words)
+    return holdEndMs(this.#deps.hands.state, this.#overrides)
   }
 
-  /** Within the queue: what time has ended ends, and what was brought about is done with. */
+  /** Expires the hold and clears approvals of the installed release. Must run on the queue. */
   async look(nowMs: number): Promise<void> {
-    const { hands, teller } = this.#parts
+    const { hands: executor, teller: events } = this.#deps
     const endMs = this.holdEndMs
     if (endMs !== null && endMs <= nowMs) {
-      await hands.step({ tag: 'hold', on: false })
-      teller.tell('unhold', { by: 'time' })
+      await executor.step({ tag: 'hold', on: false })
+      events.tell('unhold', { by: 'time' })
     }
-    const { held, pointer } = hands.state
-    const words = afterInstall(this.#words, pointer?.release ?? null)
-    await this.#keep(held || words.hold === null ? words : { ...words, hold: null })
+    const { held, pointer } = executor.state
+    const overrides = afterInstall(this.#overrides, pointer?.release ?? null)
+    await this.#save(held || overrides.hold === null ? overrides : { ...overrides, hold: null })
   }
 
-  /** Takes no new release until `untilMs` (null: until unhold); true if that changed anything. */
-  async hold(given: {
+  /** Blocks upgrades until `untilMs` (null: until `unhold`). Returns whether anything changed. */
+  async hold(requested: {
     readonly untilMs: number | null
     readonly reason: string
   }): Promise<boolean> {
-    const { hands, queue } = this.#parts
+    const { hands: executor, queue } = this.#deps
     return await queue.add(async () => {
-      const before = this.#words
-      await this.#keep({ ...before, hold: given })
-      const isNew = await hands.step({ tag: 'hold', on: true })
+      const before = this.#overrides
+      await this.#save({ ...before, hold: requested })
+      const isNew = await executor.step({ tag: 'hold', on: true })
       const { hold } = before
-      const isSame = hold?.untilMs === given.untilMs && hold.reason === given.reason
+      const isSame = hold?.untilMs === requested.untilMs && hold.reason === requested.reason
       return isNew || !isSame
     })
   }
 
   async unhold(): Promise<boolean> {
-    const { hands, queue } = this.#parts
+    const { hands: executor, queue } = this.#deps
     return await queue.add(async () => {
-      const changed = await hands.step({ tag: 'hold', on: false })
-      await this.#keep({ ...this.#words, hold: null })
+      const changed = await executor.step({ tag: 'hold', on: false })
+      await this.#save({ ...this.#overrides, hold: null })
       return changed
     })
   }
 
-  /** Takes this release only, or with null any; true if that changed anything. */
+  /** Pins a release, or unpins with null. Returns whether anything changed. */
   async pin(release: string | null): Promise<boolean> {
-    return await this.#change((words) =>
-      words.pinned === release ? words : { ...words, pinned: release }
+    return await this.#change((overrides) =>
+      overrides.pinned === release ? overrides : { ...overrides, pinned: release }
     )
   }
 
-  /** Passes this one release over, and no other. */
+  /** Adds a release to the skip list, or removes it. */
   async skip(release: string, on: boolean): Promise<boolean> {
-    return await this.#change((words) => {
-      const skipped = among(words.skipped, release, on)
-      return skipped === words.skipped ? words : { ...words, skipped }
+    return await this.#change((overrides) => {
+      const skipped = among(overrides.skipped, release, on)
+      return skipped === overrides.skipped ? overrides : { ...overrides, skipped }
     })
   }
 
-  /** `apply`: `now` out of its turn, `skipWindow` outside of a window. */
+  /** Records the `now` and `skipWindow` options of `apply`. */
   async applied(
     release: string,
-    how: { readonly now: boolean; readonly skipWindow: boolean }
+    options: { readonly now: boolean; readonly skipWindow: boolean }
   ): Promise<void> {
-    await this.#change((words) => ({
-      ...words,
-      now: how.now ? among(words.now, release, true) : words.now,
-      skipWindow: how.skipWindow ? among(words.skipWindow, release, true) : words.skipWindow
+    await this.#change((overrides) => ({
+      ...overrides,
+      now: options.now ? among(overrides.now, release, true) : overrides.now,
+      skipWindow: options.skipWindow ? among(overrides.skipWindow, release, true) : overrides.skipWindow
     }))
   }
 
-  /** Sets labels; one with an empty value goes. Throws `USAGE`. */
-  async label(given: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
-    for (const [name, value] of Object.entries(given)) {
+  /** Sets labels; an empty value removes one. Throws `USAGE`. */
+  async label(updates: Readonly<Record<string, string>>): Promise<Readonly<Record<string, string>>> {
+    for (const [name, value] of Object.entries(updates)) {
       if (labelPattern.test(name) && valuePattern.test(value)) continue
-      throw new OtaError('USAGE', `"${name}=${value}" is no label`, {
-        hint: 'write name=value in letters, digits, dots and dashes; name= takes one away'
+      throw new OtaError('USAGE', `invalid label "${name}=${value}"`, {
+        hint: 'use name=value with letters, digits, dots and dashes; name= removes a label'
       })
     }
-    const all = Object.entries({ ...this.#words.labels, ...given })
+    const all = Object.entries({ ...this.#overrides.labels, ...updates })
     const labels = Object.fromEntries(all.filter(([, value]) => value !== ''))
     if (Object.keys(labels).length > labelsMax) {
       throw new OtaError('USAGE', `a node has at most ${labelsMax} labels`)
     }
-    await this.#change((words) => ({ ...words, labels }))
+    await this.#change((overrides) => ({ ...overrides, labels }))
     return labels
   }
 
-  async #change(fn: (words: Words) => Words): Promise<boolean> {
-    const { queue, changed } = this.#parts
-    const isNew = await queue.add(async () => await this.#keep(fn(this.#words)))
+  async #change(update: (overrides: Words) => Words): Promise<boolean> {
+    const { queue, changed } = this.#deps
+    const isNew = await queue.add(async () => await this.#save(update(this.#overrides)))
     if (isNew) changed()
     return isNew
   }
 
-  /** Durable first. Within the queue only. */
-  async #keep(words: Words): Promise<boolean> {
-    if (words === this.#words) return false
-    const text = overridesNote.encode(words)
-    if (text === overridesNote.encode(this.#words)) return false
-    await this.#parts.machine.note(overridesNote.key, text)
-    this.#words = words
+  /** Persists the overrides before using them. Must run on the queue. */
+  async #save(overrides: Words): Promise<boolean> {
+    if (overrides === this.#overrides) return false
+    const text = overridesNote.encode(overrides)
+    if (text === overridesNote.encode(this.#overrides)) return false
+    await this.#deps.machine.note(overridesNote.key, text)
+    this.#overrides = overrides
     return true
   }
 
-  /** A release that asks for what is not here must not be fetched and refused again and again. */
-  #hear(event: string, facts: Facts): void {
+  /** Remembers ineligible releases, so that they are not fetched and rejected repeatedly. */
+  #onEvent(event: string, facts: Facts): void {
     const { release, reason } = facts
     if (event !== 'report' || reason !== 'not-eligible' || typeof release !== 'string') return
-    if (this.#unfit.some((one) => one.release === release)) return
-    const { queue, unfitText, changed } = this.#parts
-    const text = 'its ota.json asks for what this machine does not have'
+    if (this.#unfit.some((entry) => entry.release === release)) return
+    const { queue, unfitText, changed } = this.#deps
+    const text = 'this machine does not meet the requirements in its ota.json'
     this.#unfit = [...this.#unfit, { release, text }]
     queue.push(async () => {
-      const found = await unfitText(release)
-      const others = this.#unfit.filter((one) => one.release !== release)
-      this.#unfit = [...others, { release, text: found === '' ? text : found }]
+      const details = await unfitText(release)
+      const others = this.#unfit.filter((entry) => entry.release !== release)
+      this.#unfit = [...others, { release, text: details === '' ? text : details }]
       changed()
     })
   }

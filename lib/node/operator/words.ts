@@ -6,14 +6,14 @@ import type { Believed } from '../../trust/belief/believed.ts'
 import { fromName, toName, toShortName } from '../../trust/names.ts'
 import type { NodeOptions } from '../ports.ts'
 
-/** What an operator said and did not take back: a note of the journal, so it outlives restarts. */
+/** The operator's overrides, stored as a journal note so that they survive restarts. */
 export interface Words {
-  /** When a hold ends by itself, and why it was said; whether it stands is the machine's state. */
+  /** The hold's expiry and reason. `CutoverState.held` says whether it is active. */
   readonly hold: { readonly untilMs: number | null; readonly reason: string } | null
-  /** z32 names of releases, here and below. */
+  /** A z32 release id, as are the entries of the lists below. */
   readonly pinned: string | null
   readonly skipped: readonly string[]
-  /** `apply --now`: out of turn, reported nowhere. */
+  /** Releases approved with `apply --now`, which install out of turn and are not reported. */
   readonly now: readonly string[]
   readonly skipWindow: readonly string[]
   readonly labels: Readonly<Record<string, string>>
@@ -28,62 +28,61 @@ export const noWords: Words = {
   labels: {}
 }
 
-/** A release that took charge is applied: what was said to bring it about is done with. */
-export function afterInstall(words: Words, release: string | null): Words {
-  if (release === null) return words
-  const now = words.now.filter((name) => name !== release)
-  const skipWindow = words.skipWindow.filter((name) => name !== release)
-  const isSame = now.length === words.now.length && skipWindow.length === words.skipWindow.length
-  return isSame ? words : { ...words, now, skipWindow }
+/** Removes the `apply` options of a release once it is installed. */
+export function afterInstall(overrides: Words, release: string | null): Words {
+  if (release === null) return overrides
+  const now = overrides.now.filter((name) => name !== release)
+  const skipWindow = overrides.skipWindow.filter((name) => name !== release)
+  const isSame = now.length === overrides.now.length && skipWindow.length === overrides.skipWindow.length
+  return isSame ? overrides : { ...overrides, now, skipWindow }
 }
 
-/** `list` with or without `name`, in the order of saying; the same value where nothing changes. */
+/** Appends or removes `name`. Returns the same array if nothing changes. */
 export function among(list: readonly string[], name: string, on: boolean): readonly string[] {
   if (list.includes(name) === on) return list
-  return on ? [...list, name] : list.filter((one) => one !== name)
+  return on ? [...list, name] : list.filter((entry) => entry !== name)
 }
 
-/** A release this machine cannot run, and what it lacks for it. */
+/** A release that this host cannot run, and the reason. */
 export interface Unfit {
   readonly release: string
   readonly text: string
 }
 
-/** Characters of an id that name a release. */
-const idLeast = 6
+/** Shortest accepted id prefix. */
+const minPrefixLength = 6
 
 /**
- * The release an operator means: by the beginning of its id, or by its label where only one
- * admitted release bears it. `USAGE` for none and for several.
+ * Resolves an id prefix or an admitted release's label. Throws `USAGE` unless exactly one matches.
  */
 export function releaseNamed(believed: Believed, text: string): Bytes {
   const known = [...believed.held.values()].flatMap(({ any }) =>
     any.tag === 'release' ? [any.known] : []
   )
-  const byId = known.filter(({ id }) => text.length >= idLeast && toName(id).startsWith(text))
-  // A label is the signers' own text: it names nothing that they did not release.
+  const byId = known.filter(({ id }) => text.length >= minPrefixLength && toName(id).startsWith(text))
+  // Match labels only among admitted releases, whose text a quorum signed.
   const byLabel = believed.releases.filter(({ body }) => text !== '' && body.label === text)
-  const found = byId.length > 0 ? byId : byLabel
-  const [one, ...others] = found
-  if (one !== undefined && others.length === 0) return one.id
-  const hint = `give its label, or ${idLeast} characters or more of its id`
-  if (one === undefined) {
-    throw new OtaError('USAGE', `"${text}" names no release known here`, { hint })
+  const matches = byId.length > 0 ? byId : byLabel
+  const [match, ...others] = matches
+  if (match !== undefined && others.length === 0) return match.id
+  const hint = `use its label, or at least ${minPrefixLength} characters of its id`
+  if (match === undefined) {
+    throw new OtaError('USAGE', `unknown release "${text}"`, { hint })
   }
-  const ids = found.map(({ id }) => toShortName(id)).join(', ')
-  throw new OtaError('USAGE', `"${text}" names several releases: ${ids}`, { hint })
+  const ids = matches.map(({ id }) => toShortName(id)).join(', ')
+  throw new OtaError('USAGE', `"${text}" matches several releases: ${ids}`, { hint })
 }
 
-/** What goes into a decision of all that an operator wants. */
-export function wishesOf(options: NodeOptions, words: Words, unfit: readonly Unfit[]): Wishes {
+/** Combines configuration and overrides into the operator policy for a decision. */
+export function wishesOf(options: NodeOptions, overrides: Words, unfit: readonly Unfit[]): Wishes {
   return {
     windows: options.windows ?? [],
     zone: options.zone ?? noZone,
     urgentWaits: options.urgentWaits ?? false,
-    skipWindow: bytesOf(words.skipWindow),
+    skipWindow: bytesOf(overrides.skipWindow),
     consent: options.consent ?? 'none',
     jitterMs: options.jitterMs ?? 0,
-    holdText: words.hold?.reason ?? '',
+    holdText: overrides.hold?.reason ?? '',
     unfit: unfit.map(({ release, text }) => ({ release: fromName(release), text }))
   }
 }
@@ -92,12 +91,12 @@ export function bytesOf(names: readonly string[]): readonly Bytes[] {
   return names.map((name) => fromName(name))
 }
 
-/** When the hold that stands ends by itself; null: it stays, or there is none. */
+/** When the active hold expires; null if it is indefinite or there is none. */
 export function holdEndMs({ held }: State, { hold }: Words): number | null {
   return held ? (hold?.untilMs ?? null) : null
 }
 
-/** Without tables of zones nobody knows when a window opens. */
+/** Fallback without time zone data, which leaves zoned windows closed. */
 function noZone(): null {
   return null
 }
