@@ -1,9 +1,10 @@
+/** Crash cases that run against real daemon processes. */
 import type { Deed } from './outside.ts'
 
-type Way = Omit<Deed, 'kills'> & { readonly edges: readonly number[] }
+type UpgradePath = Omit<Deed, 'kills'> & { readonly edges: readonly number[] }
 
-/** Ways of real programs, each with the edges it passes. */
-export const ways: readonly Way[] = [
+/** Upgrades between fixture apps, with the state machine edges each one takes. */
+export const ways: readonly UpgradePath[] = [
   { from: 'good', to: 'better', end: 'better', edges: [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] },
   {
     from: 'stateful1',
@@ -15,11 +16,11 @@ export const ways: readonly Way[] = [
   { from: 'good', to: 'exiting', end: 'good', varies: true, edges: [7, 13, 14, 15, 30, 31, 33] }
 ]
 
-/** One death at each edge, and where recovery begins again from `waiting`, one more in it. */
-export function deedsOf({ edges, ...way }: Way): readonly Deed[] {
+/** One kill per edge, plus a second kill during recovery where it restarts from `waiting`. */
+export function deedsOf({ edges, ...upgrade }: UpgradePath): readonly Deed[] {
   return edges.flatMap((edge) => {
-    const once = { ...way, kills: [`${edge}:1`] }
-    const isAgain = edge >= 7 && edge <= 14
-    return isAgain ? [once, { ...way, kills: [`${edge}:1`, '0:1'] }] : [once]
+    const once = { ...upgrade, kills: [`${edge}:1`] }
+    const restartsFromWaiting = edge >= 7 && edge <= 14
+    return restartsFromWaiting ? [once, { ...upgrade, kills: [`${edge}:1`, '0:1'] }] : [once]
   })
 }

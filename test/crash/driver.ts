@@ -5,25 +5,25 @@ import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
 import { Conductor, releases, type AppName } from '../host/conductor.ts'
 
-// A daemon that is to die: installs FROM, then upgrades to TO until it runs or is in quarantine.
-// `driver.js HOME REPO FROM TO [look]`; `look`: with a shadow before it. Where both are one release
-// it is started anew until that went well.
-const [home = '', root = '', from = '', to = '', look = ''] = process.argv.slice(2)
+// Daemon for crash tests: installs FROM, then upgrades until TO runs or is quarantined. Usage:
+// `HOME REPO FROM TO [look]`, where `look` enables the shadow run. If FROM equals TO, the app is
+// restarted until a restart commits.
+const [home = '', root = '', from = '', to = '', shadowFlag = ''] = process.argv.slice(2)
 process.chdir(root)
-// The kills are for the upgrade: the first install ends with this process, and the next one dies.
+// Crash only during the upgrade: this process exits after the first install.
 const isInstalled = existsSync(join(home, 'current'))
 const crashAfter = isInstalled ? process.env['OTA_CRASH_AFTER_EDGE'] : undefined
 const conductor = await Conductor.open(home, {
   ...(crashAfter === undefined ? {} : { crashAfter }),
-  ...(look === 'look' ? { local: noLocalApp } : {}),
+  ...(shadowFlag === 'look' ? { local: noLocalApp } : {}),
   onLost: () => process.exit(0),
-  log: (what, facts) => {
-    const line = `${new Date().toISOString()} ${process.pid} ${what} ${JSON.stringify(facts)}\n`
+  log: (event, facts) => {
+    const line = `${new Date().toISOString()} ${process.pid} ${event} ${JSON.stringify(facts)}\n`
     appendFileSync(join(home, 'driver.log'), line)
   }
 })
 process.on('SIGTERM', () => process.exit(0))
-// The names come from a test of ours.
+// The calling test passes valid names.
 const [first, second] = [from as AppName, to as AppName]
 if (!isInstalled) {
   await conductor.upgrade(first)
@@ -39,15 +39,15 @@ for (;;) {
 }
 setInterval(() => undefined, 60_000)
 
-function isOver(): boolean {
+function hasRestarted(): boolean {
   return conductor.reports.some(({ again, result }) => again === true && result === 'committed')
 }
 
-/** Starts anew what runs, until one restart came to its end in this life. */
+/** Restarts the app until one restart commits within this process. */
 async function restartOnce(): Promise<void> {
   for (;;) {
-    const before = await conductor.until((state) => isOver() || mayRestart(state))
-    if (isOver()) return
+    const before = await conductor.until((state) => hasRestarted() || mayRestart(state))
+    if (hasRestarted()) return
     conductor.tell({ tag: 'restart' })
     await conductor.until((state) => state !== before)
   }

@@ -1,3 +1,4 @@
+/** Kills the simulated daemon at every point of a scenario and checks its recovery. */
 import { installed } from '../cutover/upgrades.ts'
 import { Killed, releaseA, releaseB, type World } from '../cutover/world.ts'
 import { problem, tell, type Story } from './stories.ts'
@@ -9,54 +10,54 @@ export interface Tally {
 }
 
 export interface Depth {
-  /** Whether the machine lives on, or goes down with its daemon. */
+  /** Variants to run: true kills only the daemon, false the whole machine. */
   readonly alive: readonly boolean[]
-  /** Kills again after so many points of the recovery, each by itself; `Infinity`: not again. */
+  /** Points into recovery at which to kill again, one run each; `Infinity` for no second kill. */
   readonly again: readonly number[]
 }
 
-/** Points of a story that nobody interrupts: each journal write and each command is one. */
-export function pointsOf(story: Story): number {
-  const world = installed(releaseA, story.rules)
-  tell(world, story)
-  const fault = problem(world, story)
-  if (fault !== null) throw new Error(`${story.name}: ${fault} though nobody was killed`)
+/** Counts the kill points (journal writes and commands) of an uninterrupted scenario. */
+export function pointsOf(scenario: Story): number {
+  const world = installed(releaseA, scenario.rules)
+  tell(world, scenario)
+  const failure = problem(world, scenario)
+  if (failure !== null) throw new Error(`${scenario.name}: ${failure} without any kill`)
   return world.points
 }
 
-/** Kills at every point of a story, and after each again while it recovers. */
-export function killEverywhere(story: Story, { alive, again }: Depth, tally: Tally): void {
-  const points = pointsOf(story)
+/** Kills at every point of a scenario, and again during each recovery. */
+export function killEverywhere(scenario: Story, { alive, again }: Depth, tally: Tally): void {
+  const points = pointsOf(scenario)
   for (const isAlive of alive) {
     for (let first = 1; first <= points; first++) {
       for (const second of again) {
-        const fault = survive(story, isAlive, [first, second])
+        const failure = runWithKills(scenario, isAlive, [first, second])
         tally.runs++
-        if (fault === null) continue
+        if (failure === null) continue
         tally.half++
-        const what = isAlive ? 'daemon' : 'machine'
-        tally.faults.push(`${story.name}: ${what} killed at ${first}, then ${second}: ${fault}`)
+        const victim = isAlive ? 'daemon' : 'machine'
+        tally.faults.push(`${scenario.name}: ${victim} killed at ${first}, then ${second}: ${failure}`)
       }
     }
   }
 }
 
-function survive(story: Story, alive: boolean, kills: readonly number[]): string | null {
-  const world = installed(releaseA, story.rules)
+function runWithKills(scenario: Story, alive: boolean, kills: readonly number[]): string | null {
+  const world = installed(releaseA, scenario.rules)
   for (const kill of [...kills, Infinity]) {
     world.killAfter = world.points + kill
     try {
       if (world.points > 0) world.restart(alive)
-      tell(world, story)
-      return problem(world, story)
+      tell(world, scenario)
+      return problem(world, scenario)
     } catch (error) {
       if (!(error instanceof Killed)) return error instanceof Error ? error.message : 'it threw'
-      if (!isWhole(world)) return 'half a pointer'
+      if (!hasValidPointer(world)) return 'invalid pointer'
     }
   }
   return 'it never ended'
 }
 
-function isWhole({ pointer }: World): boolean {
+function hasValidPointer({ pointer }: World): boolean {
   return pointer?.release === releaseA || pointer?.release === releaseB
 }

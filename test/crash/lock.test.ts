@@ -1,4 +1,4 @@
-// Two versions of a program that only one may hold the state of, through the whole machine.
+// End-to-end upgrades of an app that holds an exclusive lock on its state.
 import { cp, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -23,13 +23,13 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
   const apps = join(folder, 'root', 'fixtures', 'apps')
   await cp('fixtures/apps', apps, { recursive: true })
   const off = { shadow: { policy: 'off' }, network: { policy: 'off' } }
-  for (const [place, name, stays] of [
+  for (const [appFolder, name, warmSeconds] of [
     ['good', 'old', 0.5],
     ['slow', 'new', warm]
   ] as const) {
-    const handover = { warm: stays, observe: 0.5, linger: 0.1 }
+    const handover = { warm: warmSeconds, observe: 0.5, linger: 0.1 }
     const start = ['node', 'server.mjs', name]
-    await makeTree(join(apps, place), 'store', { ...off, handover, start })
+    await makeTree(join(apps, appFolder), 'store', { ...off, handover, start })
   }
   const path = join(folder, 'home')
   await mkdir(path, { mode: 0o700 })
@@ -49,15 +49,15 @@ async function installed(t: TestContext, warm: number): Promise<Upgraded> {
   return { conductor, port, before: slots[routed ?? 'a']?.pid }
 }
 
-function isOver({ op, pointer }: State): boolean {
+function isUpgraded({ op, pointer }: State): boolean {
   return op === null && pointer?.release === releases.slow
 }
 
-test('the new one loads behind the lock, gets it, and no new connection is refused', async (t) => {
+test('the new version loads, then takes the lock, with no connection refused', async (t) => {
   const { conductor, port } = await installed(t, 1)
   const load = startLoad(port)
   await conductor.upgrade('slow')
-  await conductor.until(isOver)
+  await conductor.until(isUpgraded)
   await load.answered('new')
   await load.stop()
   t.comment(`${load.sent()} requests, ${load.lost()} lost, ${[...load.answers].join(' ')}`)
@@ -67,7 +67,7 @@ test('the new one loads behind the lock, gets it, and no new connection is refus
   t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
 })
 
-test('S74 one that dies on trial leaves the lock to the old process', async (t) => {
+test('S74 a crash on trial returns the lock to the old process', async (t) => {
   const { conductor, port, before } = await installed(t, 30)
   await conductor.upgrade('slow')
   await conductor.until(({ op }) => op?.state === 'trial' && op.warm)

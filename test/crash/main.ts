@@ -7,23 +7,23 @@ import { killed } from './outside.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * Kills everywhere, `npm run test:crash`: on paper after every journal write and every command, and
- * again at each of the next points while it recovers; and real daemons by SIGKILL at every edge, a
- * few homes at a time. Counts runs and half states; exit 1 for any.
+ * Entry point of `npm run test:crash`. Kills the simulated daemon after every journal write and
+ * command, and again during recovery; kills real daemons with SIGKILL at every edge. Exits with 1
+ * if any run ends in an inconsistent state.
  */
 readFlags({})
-const [paper, real] = await Promise.all([onPaper(), inHomes(availableParallelism() + 1)])
-say(`on paper: ${paper.runs} runs, ${paper.half} half states`)
-say(`real daemons: ${real.runs} runs, ${real.half} half states`)
-for (const fault of [...paper.faults, ...real.faults].slice(0, 50)) say(fault)
-say(`${paper.runs + real.runs} runs, ${paper.half + real.half} half states`)
-process.exitCode = paper.half + real.half === 0 ? 0 : 1
+const [simulated, real] = await Promise.all([runSimulated(), runRealDaemons(availableParallelism() + 1)])
+print(`simulated: ${simulated.runs} runs, ${simulated.half} half states`)
+print(`real daemons: ${real.runs} runs, ${real.half} half states`)
+for (const failure of [...simulated.faults, ...real.faults].slice(0, 50)) print(failure)
+print(`${simulated.runs + real.runs} runs, ${simulated.half + real.half} half states`)
+process.exitCode = simulated.half + real.half === 0 ? 0 : 1
 
-async function onPaper(): Promise<Tally> {
+async function runSimulated(): Promise<Tally> {
   return await new Promise((resolve, reject) => {
     const thread = new Worker(fileURLToPath(new URL('./paper.js', import.meta.url)))
     thread.on('message', (message: string | Tally) => {
-      if (typeof message === 'string') say(message)
+      if (typeof message === 'string') print(message)
       else resolve(message)
     })
     thread.on('error', reject)
@@ -31,25 +31,25 @@ async function onPaper(): Promise<Tally> {
   })
 }
 
-async function inHomes(homes: number): Promise<Tally> {
+async function runRealDaemons(concurrency: number): Promise<Tally> {
   const tally: Tally = { runs: 0, half: 0, faults: [] }
-  const deeds = ways.flatMap(deedsOf)
-  const all = deeds.length
+  const cases = ways.flatMap(deedsOf)
+  const all = cases.length
   const work = async (): Promise<void> => {
-    for (let deed = deeds.shift(); deed !== undefined; deed = deeds.shift()) {
-      const fault = await killed(deed)
+    for (let crashCase = cases.shift(); crashCase !== undefined; crashCase = cases.shift()) {
+      const failure = await killed(crashCase)
       tally.runs++
-      if (tally.runs % 10 === 0) say(`real daemons: ${tally.runs} of ${all} runs`)
-      if (fault === null) continue
+      if (tally.runs % 10 === 0) print(`real daemons: ${tally.runs} of ${all} runs`)
+      if (failure === null) continue
       tally.half++
-      const where = `killed at ${deed.kills.join(', ')}`
-      tally.faults.push(`${deed.from} to ${deed.to}, ${where}: ${fault}`)
+      const where = `killed at ${crashCase.kills.join(', ')}`
+      tally.faults.push(`${crashCase.from} to ${crashCase.to}, ${where}: ${failure}`)
     }
   }
-  await Promise.all(Array.from({ length: homes }, work))
+  await Promise.all(Array.from({ length: concurrency }, work))
   return tally
 }
 
-function say(line: string): void {
+function print(line: string): void {
   process.stdout.write(`${line}\n`)
 }

@@ -1,4 +1,4 @@
-// In which order things reach the disk: what a power cut may take is never named by what it left.
+// Write ordering: durable data must never refer to data that a power cut could lose.
 import { mkdir, open } from 'node:fs/promises'
 import { basename, join } from 'node:path'
 import test from 'brittle'
@@ -18,23 +18,23 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop(), { order: 10 })
-  const unsafe = new Unsafe()
-  const faults: string[] = []
+  const unsynced = new Unsafe()
+  const violations: string[] = []
   let lines = 0
   let renames = 0
-  const trace = traceFiles((deed) => {
-    if (!deed.path.startsWith(path)) return
-    if (deed.do === 'rename') {
+  const trace = traceFiles((operation) => {
+    if (!operation.path.startsWith(path)) return
+    if (operation.do === 'rename') {
       renames++
-      for (const left of unsafe.below(deed.path, false)) {
-        faults.push(`${left} was not synced when ${deed.path} was renamed`)
+      for (const left of unsynced.below(operation.path, false)) {
+        violations.push(`${left} was not synced when ${operation.path} was renamed`)
       }
     }
-    unsafe.take(deed)
-    if (deed.do !== 'write' || basename(deed.path) !== 'journal') return
-    for (const line of edgesIn(deed.bytes)) {
+    unsynced.take(operation)
+    if (operation.do !== 'write' || basename(operation.path) !== 'journal') return
+    for (const line of edgesIn(operation.bytes)) {
       lines++
-      faults.push(...namedTooEarly(path, line, unsafe).map((left) => `${line.edge}: ${left}`))
+      violations.push(...unsyncedDependencies(path, line, unsynced).map((left) => `${line.edge}: ${left}`))
     }
   })
   t.teardown(() => trace.stop())
@@ -44,30 +44,30 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
     await conductor.upgrade(app)
     await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases[app])
   }
-  t.alike([...new Set(faults)], [])
+  t.alike([...new Set(violations)], [])
   t.comment(`${lines} edges, ${renames} renames`)
-  t.ok(lines > 20 && renames > 5, 'it was looked on at')
+  t.ok(lines > 20 && renames > 5, 'the trace saw the writes')
 })
 
-test('the look finds what is renamed or named too early', async (t) => {
+test('the tracer detects unsynced contents and directory entries', async (t) => {
   const folder = await t.tmp()
-  const unsafe = new Unsafe()
-  const trace = traceFiles((deed) => deed.path.startsWith(folder) && unsafe.take(deed))
+  const unsynced = new Unsafe()
+  const trace = traceFiles((operation) => operation.path.startsWith(folder) && unsynced.take(operation))
   t.teardown(() => trace.stop())
   const disk = realDisk()
   await disk.makeFolder(join(folder, 'made'))
   await disk.create(join(folder, 'made', 'file'), new Uint8Array(3), 0o600)
-  t.alike(unsafe.below(join(folder, 'made'), false), [join(folder, 'made', 'file')], 'its name')
+  t.alike(unsynced.below(join(folder, 'made'), false), [join(folder, 'made', 'file')], 'its name')
   await disk.syncFolder(join(folder, 'made'))
-  t.alike(unsafe.below(join(folder, 'made'), false), [])
-  t.alike(unsafe.below(join(folder, 'made'), true), [join(folder, 'made')])
+  t.alike(unsynced.below(join(folder, 'made'), false), [])
+  t.alike(unsynced.below(join(folder, 'made'), true), [join(folder, 'made')])
   await disk.rename(join(folder, 'made'), join(folder, 'moved'))
-  t.alike(unsafe.below(join(folder, 'moved'), true), [join(folder, 'moved')])
+  t.alike(unsynced.below(join(folder, 'moved'), true), [join(folder, 'moved')])
   await disk.syncFolder(folder)
-  t.alike(unsafe.below(folder, true), [])
+  t.alike(unsynced.below(folder, true), [])
   const file = await open(join(folder, 'moved', 'file'), 'w')
   await file.writeFile(new Uint8Array(9))
-  t.alike(unsafe.below(folder, true), [join(folder, 'moved', 'file')], 'bytes that are not synced')
+  t.alike(unsynced.below(folder, true), [join(folder, 'moved', 'file')], 'bytes that are not synced')
   await file.close()
 })
 
@@ -78,23 +78,23 @@ function edgesIn(bytes: Uint8Array | undefined): readonly EdgeLine[] {
   return lines.flatMap((line) => (line.tag === 'edge' ? [line] : []))
 }
 
-/** What a line says is there, and a power cut could still take. */
-function namedTooEarly(path: string, line: EdgeLine, unsafe: Unsafe): readonly string[] {
+/** Paths that a journal line depends on but that are not yet durable. */
+function unsyncedDependencies(path: string, line: EdgeLine, unsynced: Unsafe): readonly string[] {
   const { state, release, next, gen } = line
   const left: string[] = []
   const versions = join(path, 'versions')
   const isPlaced = !['idle', 'admitted', 'fetched', 'verified'].includes(state)
-  if (isPlaced && release !== null) left.push(...unsafe.below(join(versions, release), true))
+  if (isPlaced && release !== null) left.push(...unsynced.below(join(versions, release), true))
   const isPlanned = isPlaced && state !== 'unpacked' && release !== null
-  if (isPlanned) left.push(...unsafe.below(join(versions, `${release}.run`), true))
+  if (isPlanned) left.push(...unsynced.below(join(versions, `${release}.run`), true))
   const named = next?.gen ?? (state === 'trial' || state === 'committed' ? gen : null)
   if (named !== null) {
-    left.push(...unsafe.below(join(path, 'state', named), true))
-    left.push(...unsafe.below(join(path, 'state', `${named}.meta`), true))
+    left.push(...unsynced.below(join(path, 'state', named), true))
+    left.push(...unsynced.below(join(path, 'state', `${named}.meta`), true))
   }
-  // The pointer of the one that is on trial, or has come back, is in its place.
+  // The pointer must be durable during a trial and after a commit or rollback.
   if (state === 'trial' || line.edge === 18 || line.edge === 33) {
-    left.push(...unsafe.below(join(path, 'current'), true))
+    left.push(...unsynced.below(join(path, 'current'), true))
   }
   return left
 }

@@ -1,8 +1,9 @@
+/** Crash recovery of real daemon processes. */
 import test from 'brittle'
 import { killed } from './outside.ts'
 
 test(
-  'a daemon killed at every edge of a change of state ends on the new one (S67)',
+  'a daemon killed at every edge of a migration ends on the new version (S67)',
   { timeout: 180_000 },
   async (t) => {
     const edges = [1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 13, 14, 15, 17, 18]
@@ -12,7 +13,7 @@ test(
 )
 
 test(
-  'a daemon killed all through a rehearsal begins it anew and ends on the new version',
+  'a daemon killed throughout a rehearsal repeats it and ends on the new version',
   { timeout: 180_000 },
   async (t) => {
     const kills = [7, 8, 9, 10, 11, 13].map((edge) => `${edge}:1`)
@@ -21,7 +22,7 @@ test(
 )
 
 test(
-  'a daemon killed all through the restart of a control leaves the version as it was',
+  'a daemon killed throughout a control restart keeps its version',
   { timeout: 180_000 },
   async (t) => {
     const kills = [6, 13, 14, 15, 16, 17].map((edge) => `${edge}:1`)
@@ -30,11 +31,11 @@ test(
 )
 
 test(
-  'a daemon killed while it takes a version back runs the old one in the end',
+  'a daemon killed during a rollback ends on the old version',
   { timeout: 180_000 },
   async (t) => {
     const kills = ['15:1', '31:1', '33:1', '30:1']
-    const deed = { from: 'good', to: 'exiting', end: 'good', varies: true, kills } as const
-    t.is(await killed(deed), null)
+    const crashCase = { from: 'good', to: 'exiting', end: 'good', varies: true, kills } as const
+    t.is(await killed(crashCase), null)
   }
 )

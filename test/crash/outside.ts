@@ -1,3 +1,4 @@
+/** Runs a crash case against a real launcher and daemon. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, mkdtemp, readFile, rm } from 'node:fs/promises'
@@ -19,35 +20,35 @@ import { releases, type AppName } from '../host/conductor.ts'
 export interface Deed {
   readonly from: AppName
   readonly to: AppName
-  /** Edges after whose journal line it dies, as `OTA_CRASH_AFTER_EDGE` has them. */
+  /** Edges after whose journal line the daemon dies, in `OTA_CRASH_AFTER_EDGE` format. */
   readonly kills: readonly string[]
-  /** What serves in the end. */
+  /** The app expected to serve at the end. */
   readonly end: AppName
   /** The new version is tried in a shadow first. */
   readonly looks?: boolean
-  /** Which edges it passes depends on how fast things go here. */
+  /** The edges taken depend on timing, so some kills may not happen. */
   readonly varies?: boolean
 }
 
-const patienceMs = 150_000
-const lookMs = 50
+const timeoutMs = 150_000
+const pollMs = 50
 const quarantined = 'is in quarantine'
 
-/** Runs it to its end; null: it ended as it must, else what was wrong. */
-export async function killed(deed: Deed): Promise<string | null> {
+/** Runs the case. Returns null on success, otherwise a description of the failure. */
+export async function killed(crashCase: Deed): Promise<string | null> {
   const folder = await mkdtemp(join(tmpdir(), 'upswell-crash-'))
   const path = join(folder, 'home')
   await mkdir(path, { mode: 0o700 })
   const driver = fileURLToPath(new URL('./driver.js', import.meta.url))
-  const shadow = deed.looks === true ? ['look'] : []
-  const daemon = [process.execPath, driver, path, process.cwd(), deed.from, deed.to, ...shadow]
+  const shadow = crashCase.looks === true ? ['look'] : []
+  const daemon = [process.execPath, driver, path, process.cwd(), crashCase.from, crashCase.to, ...shadow]
   const launch = fileURLToPath(new URL('../host/launch.js', import.meta.url))
   const launcher = spawn(process.execPath, [launch, path, ...daemon], {
     stdio: 'ignore',
-    env: { ...process.env, OTA_CRASH_AFTER_EDGE: deed.kills.join(',') }
+    env: { ...process.env, OTA_CRASH_AFTER_EDGE: crashCase.kills.join(',') }
   })
   try {
-    return await settled(path, deed)
+    return await waitForEnd(path, crashCase)
   } finally {
     launcher.kill('SIGTERM')
     if (launcher.exitCode === null) await once(launcher, 'exit')
@@ -55,20 +56,20 @@ export async function killed(deed: Deed): Promise<string | null> {
   }
 }
 
-async function settled(path: string, deed: Deed): Promise<string | null> {
-  const untilMs = Date.now() + patienceMs
+async function waitForEnd(path: string, crashCase: Deed): Promise<string | null> {
+  const untilMs = Date.now() + timeoutMs
   for (;;) {
-    await new Promise((resolve) => setTimeout(resolve, lookMs))
-    const what = await standing(path, deed)
-    if (what === null) return null
-    // From there no more deaths come, and nothing else.
-    if (what === quarantined || Date.now() > untilMs) return `${what}; ${await evidence(path)}`
+    await new Promise((resolve) => setTimeout(resolve, pollMs))
+    const mismatch = await findMismatch(path, crashCase)
+    if (mismatch === null) return null
+    // Quarantine is final, so stop waiting.
+    if (mismatch === quarantined || Date.now() > untilMs) return `${mismatch}; ${await diagnostics(path)}`
   }
 }
 
-/** For whoever reads why a test failed: what was journaled, what runs, what the machine said. */
-async function evidence(path: string): Promise<string> {
-  const said = (await linesOf(path)).slice(-20).map((line) => {
+/** Failure diagnostics: the journal tail, the launcher's slots and the daemon log. */
+async function diagnostics(path: string): Promise<string> {
+  const tail = (await readJournal(path)).slice(-20).map((line) => {
     if (line.tag === 'quarantine') return `quarantine ${line.why} ${line.code}`
     if (line.tag !== 'edge') return line.tag
     const { edge, state, turn, reason, deadline } = line
@@ -76,19 +77,19 @@ async function evidence(path: string): Promise<string> {
     const facts = [state, turn, reason ?? '', until].filter((text) => text !== '')
     return `${EDGES[edge as Edge]} (${facts.join(', ')})`
   })
-  const view = await look(path)
+  const view = await queryLauncher(path)
   const runs = JSON.stringify({ slots: view?.slots, starts: view?.daemonStarts })
   const log = await readFile(join(path, 'driver.log'), 'utf8').catch(() => '')
   const last = log.split('\n').slice(-40).join('\n')
-  return `its journal ends with ${said.join(', ')}; the launcher has ${runs}; it said\n${last}`
+  return `its journal ends with ${tail.join(', ')}; the launcher has ${runs}; it said\n${last}`
 }
 
-/** What is not as it must be in the end. */
-async function standing(path: string, { kills, end, to, varies }: Deed): Promise<string | null> {
+/** Describes how the home differs from the expected final state; null if it matches. */
+async function findMismatch(path: string, { kills, end, to, varies }: Deed): Promise<string | null> {
   const disk = realDisk()
-  const lines = await linesOf(path)
-  const isLeft = lines.some((line) => line.tag === 'quarantine' && line.release === releases[to])
-  if (isLeft && end === to) return quarantined
+  const lines = await readJournal(path)
+  const isRejected = lines.some((line) => line.tag === 'quarantine' && line.release === releases[to])
+  if (isRejected && end === to) return quarantined
   const died = (await disk.list(join(path, 'run'))).filter((name) => name.startsWith('crashed-'))
   if (varies !== true && died.length < kills.length)
     return `died ${died.length} of ${kills.length} times`
@@ -98,26 +99,26 @@ async function standing(path: string, { kills, end, to, varies }: Deed): Promise
   if (pointer.phase !== 'committed') return 'is on trial'
   const last = lines.findLast(({ tag }) => tag === 'edge')
   if (last?.tag !== 'edge' || last.state !== 'idle') return `stands at ${last?.tag ?? 'nothing'}`
-  if (!isLeft && end !== to) return 'is in no quarantine'
-  const view = await look(path)
+  if (!isRejected && end !== to) return 'is not quarantined'
+  const view = await queryLauncher(path)
   const up = [view?.slots.a, view?.slots.b].filter((slot) => slot?.status === 'up')
   if (up.length !== 1 || up[0]?.release !== releases[end]) return `${up.length} processes`
-  return up[0].gen === pointer.gen ? null : 'runs on other state than it names'
+  return up[0].gen === pointer.gen ? null : 'runs on the wrong state generation'
 }
 
-async function linesOf(path: string): Promise<readonly JournalLine[]> {
+async function readJournal(path: string): Promise<readonly JournalLine[]> {
   const bytes = await realDisk().read(join(path, 'journal'))
   return bytes === null ? [] : decodeJournal(bytes).lines
 }
 
-async function look(path: string): Promise<LauncherView | null> {
+async function queryLauncher(path: string): Promise<LauncherView | null> {
   return await new Promise((resolve) => {
     const socket = connect(socketPath(join(path, 'run'), 'launcher.sock'))
     socket.on('error', () => resolve(null))
     socket.on('connect', () => sendLine(socket, { id: 1, do: 'list' }))
     onLines(socket, (value) => {
       socket.destroy()
-      // The launcher is our own program.
+      // The launcher's reply needs no validation.
       resolve(value as unknown as LauncherView)
     })
   })

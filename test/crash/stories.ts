@@ -1,40 +1,41 @@
+/** Upgrade scenarios for the simulated host, with their expected outcomes. */
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { upgrade } from '../cutover/upgrades.ts'
 import { releaseA, releaseB, type World } from '../cutover/world.ts'
 import type { Rules } from '../cutover/rules.ts'
 
-/** What happens in a story, told again after each kill until it has come to its end. */
-type Plot = 'good' | 'undo' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'
+/** The actions of a scenario, repeated after each kill until it finishes. */
+type Script = 'good' | 'undo' | 'crash' | 'bad' | 'loss' | 'shadow' | 'again'
 
-/** One way an upgrade can go, and where it must end whoever is killed when. */
+/** One course of an upgrade and the outcome it must reach regardless of kills. */
 export interface Story {
   readonly name: string
   readonly rules: Rules
-  readonly plot: Plot
+  readonly plot: Script
   /** The release that serves in the end. */
   readonly end: string
-  /** Where it may end as well, if it went down in the middle. */
+  /** Another acceptable release after a kill. */
   readonly or?: string
-  /** The op that is left: none, or one that waits for an operator. */
+  /** State of the operation left at the end, if any. */
   readonly left?: 'stuck' | 'waiting'
 }
 
-const looks = { shadow: 'prefer', phoneHome: 'prefer' } as const
+const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
 const exclusive = { handover: 'exclusive' } as const
-const speaks = { level: 2 } as const
-const told = { ...speaks, restarts: false } as const
-const moves = { ...exclusive, transition: true, back: 'snapshot' } as const
+const level2 = { level: 2 } as const
+const paramsOnly = { ...level2, restarts: false } as const
+const migrating = { ...exclusive, transition: true, back: 'snapshot' } as const
 const oneWay = { ...exclusive, transition: true, back: 'none' } as const
 const exits = { start: { [releaseB]: 'exit' } } as const
 
-/** Every way of section and level: forward, refused before the flip, and back after it. */
+/** Covers each handover mode and level: success, failure before the flip, and rollback. */
 export const stories: readonly Story[] = [
   { name: 'overlap', rules: {}, plot: 'good', end: releaseB },
   { name: 'exclusive', rules: { plan: exclusive }, plot: 'good', end: releaseB },
-  { name: 'overlap by word', rules: { plan: speaks }, plot: 'good', end: releaseB },
+  { name: 'overlap, level 2', rules: { plan: level2 }, plot: 'good', end: releaseB },
   {
-    name: 'exclusive by word',
-    rules: { plan: { ...exclusive, ...speaks } },
+    name: 'exclusive, level 2',
+    rules: { plan: { ...exclusive, ...level2 } },
     plot: 'good',
     end: releaseB
   },
@@ -47,21 +48,21 @@ export const stories: readonly Story[] = [
   },
   { name: 'memory for one', rules: { alone: true }, plot: 'good', end: releaseB },
   {
-    name: 'memory for one by word',
-    rules: { alone: true, plan: { ...exclusive, ...speaks } },
+    name: 'memory for one, level 2',
+    rules: { alone: true, plan: { ...exclusive, ...level2 } },
     plot: 'good',
     end: releaseB
   },
   {
     name: 'memory for one, crash on trial',
-    rules: { alone: true, plan: speaks },
+    rules: { alone: true, plan: level2 },
     plot: 'crash',
     end: releaseA
   },
-  { name: 'rehearsed', rules: { plan: looks }, plot: 'good', end: releaseB },
-  { name: 'state', rules: { plan: { ...moves, ...looks } }, plot: 'good', end: releaseB },
-  { name: 'state by word', rules: { plan: { ...moves, ...speaks } }, plot: 'good', end: releaseB },
-  { name: 'shadow only', rules: { plan: looks }, plot: 'shadow', end: releaseA, left: 'waiting' },
+  { name: 'rehearsed', rules: { plan: withShadow }, plot: 'good', end: releaseB },
+  { name: 'state', rules: { plan: { ...migrating, ...withShadow } }, plot: 'good', end: releaseB },
+  { name: 'state, level 2', rules: { plan: { ...migrating, ...level2 } }, plot: 'good', end: releaseB },
+  { name: 'shadow only', rules: { plan: withShadow }, plot: 'shadow', end: releaseA, left: 'waiting' },
   { name: 'exits at once', rules: exits, plot: 'bad', end: releaseA },
   {
     name: 'exits at once, exclusive',
@@ -70,157 +71,157 @@ export const stories: readonly Story[] = [
     end: releaseA
   },
   {
-    name: 'exits at once, exclusive by word',
-    rules: { ...exits, plan: { ...exclusive, ...speaks } },
+    name: 'exits at once, exclusive, level 2',
+    rules: { ...exits, plan: { ...exclusive, ...level2 } },
     plot: 'bad',
     end: releaseA
   },
   {
     name: 'fails its shadow',
-    rules: { plan: looks, shadow: 'phone-home' },
+    rules: { plan: withShadow, shadow: 'phone-home' },
     plot: 'bad',
     end: releaseA
   },
   {
     name: 'fails to migrate',
-    rules: { plan: moves, migrate: 'kind-lost' },
+    rules: { plan: migrating, migrate: 'kind-lost' },
     plot: 'bad',
     end: releaseA
   },
   {
-    name: 'fails to migrate by word',
-    rules: { plan: { ...moves, ...speaks }, migrate: 'migrate' },
+    name: 'fails to migrate, level 2',
+    rules: { plan: { ...migrating, ...level2 }, migrate: 'migrate' },
     plot: 'bad',
     end: releaseA
   },
   {
     name: 'the old one keeps its lock',
-    rules: { plan: { ...exclusive, ...speaks }, release: 'release-timeout' },
+    rules: { plan: { ...exclusive, ...level2 }, release: 'release-timeout' },
     plot: 'bad',
     end: releaseA
   },
   {
     name: 'never primary',
-    rules: { plan: speaks, takeover: 'takeover-timeout' },
+    rules: { plan: level2, takeover: 'takeover-timeout' },
     plot: 'bad',
     end: releaseA,
-    // Started after the flip it needs no word to be in charge.
+    // A process started after the flip is active without a takeover message.
     or: releaseB
   },
   {
     name: 'never primary, exclusive',
-    rules: { plan: { ...exclusive, ...speaks }, takeover: 'takeover-timeout' },
+    rules: { plan: { ...exclusive, ...level2 }, takeover: 'takeover-timeout' },
     plot: 'bad',
     end: releaseA,
-    // Started after the flip it needs no word to be in charge.
+    // A process started after the flip is active without a takeover message.
     or: releaseB
   },
   { name: 'crash on trial', rules: {}, plot: 'crash', end: releaseA },
   { name: 'crash on trial, exclusive', rules: { plan: exclusive }, plot: 'crash', end: releaseA },
-  { name: 'crash on trial by word', rules: { plan: speaks }, plot: 'crash', end: releaseA },
+  { name: 'crash on trial, level 2', rules: { plan: level2 }, plot: 'crash', end: releaseA },
   {
-    name: 'crash on trial, exclusive by word',
-    rules: { plan: { ...exclusive, ...speaks } },
+    name: 'crash on trial, exclusive, level 2',
+    rules: { plan: { ...exclusive, ...level2 } },
     plot: 'crash',
     end: releaseA
   },
   {
-    name: 'and the old one does not come back',
-    rules: { plan: { ...exclusive, ...speaks }, resume: 'takeover-timeout' },
+    name: 'crash, old version fails to resume',
+    rules: { plan: { ...exclusive, ...level2 }, resume: 'takeover-timeout' },
     plot: 'crash',
     end: releaseA
   },
-  { name: 'crash on new state', rules: { plan: moves }, plot: 'crash', end: releaseA },
+  { name: 'crash on new state', rules: { plan: migrating }, plot: 'crash', end: releaseA },
   {
-    name: 'crash on new state by word',
-    rules: { plan: { ...moves, ...speaks } },
+    name: 'crash on new state, level 2',
+    rules: { plan: { ...migrating, ...level2 } },
     plot: 'crash',
     end: releaseA
   },
   {
     name: 'crash where loss is declared',
-    rules: { plan: moves, down: 'same' },
+    rules: { plan: migrating, down: 'same' },
     plot: 'crash',
     end: releaseA
   },
   {
-    name: 'crash, and no way down',
-    rules: { plan: moves, down: 'migrate' },
+    name: 'crash, down migration fails',
+    rules: { plan: migrating, down: 'migrate' },
     plot: 'crash',
     end: releaseB,
     left: 'stuck'
   },
   {
-    name: 'crash where no way leads back',
+    name: 'crash after an irreversible migration',
     rules: { plan: oneWay },
     plot: 'crash',
     end: releaseB,
     left: 'stuck'
   },
-  { name: 'told', rules: { plan: told }, plot: 'good', end: releaseB },
+  { name: 'told', rules: { plan: paramsOnly }, plot: 'good', end: releaseB },
   {
-    name: 'told, exclusive',
-    rules: { plan: { ...told, ...exclusive } },
+    name: 'params, exclusive',
+    rules: { plan: { ...paramsOnly, ...exclusive } },
     plot: 'good',
     end: releaseB
   },
   {
-    name: 'told, and does not take it',
-    rules: { plan: told, tell: { [releaseB]: 'refused' } },
+    name: 'params refused',
+    rules: { plan: paramsOnly, tell: { [releaseB]: 'refused' } },
     plot: 'bad',
     end: releaseA,
-    // Started with it after a crash it has no choice.
+    // After a crash the app starts with the new parameters and cannot refuse them.
     or: releaseB
   },
   {
-    name: 'told, and does not take the old ones back',
-    rules: { plan: { ...told, ...exclusive }, tell: { [releaseA]: 'refused' } },
+    name: 'old params refused on rollback',
+    rules: { plan: { ...paramsOnly, ...exclusive }, tell: { [releaseA]: 'refused' } },
     plot: 'undo',
     end: releaseA
   },
-  { name: 'told, and ends by it', rules: { plan: told }, plot: 'crash', end: releaseA },
-  { name: 'told, then undone', rules: { plan: told }, plot: 'undo', end: releaseA },
+  { name: 'params crash the app', rules: { plan: paramsOnly }, plot: 'crash', end: releaseA },
+  { name: 'params undone', rules: { plan: paramsOnly }, plot: 'undo', end: releaseA },
   { name: 'undo', rules: {}, plot: 'undo', end: releaseA },
   { name: 'undo, exclusive', rules: { plan: exclusive }, plot: 'undo', end: releaseA },
   {
-    name: 'undo, exclusive by word',
-    rules: { plan: { ...exclusive, ...speaks } },
+    name: 'undo, exclusive, level 2',
+    rules: { plan: { ...exclusive, ...level2 } },
     plot: 'undo',
     end: releaseA
   },
-  { name: 'undo of new state', rules: { plan: moves }, plot: 'undo', end: releaseA },
+  { name: 'undo of new state', rules: { plan: migrating }, plot: 'undo', end: releaseA },
   { name: 'again', rules: {}, plot: 'again', end: releaseA },
   { name: 'again, exclusive', rules: { plan: exclusive }, plot: 'again', end: releaseA },
-  { name: 'again by word', rules: { plan: speaks }, plot: 'again', end: releaseA },
+  { name: 'again, level 2', rules: { plan: level2 }, plot: 'again', end: releaseA },
   {
-    name: 'again, exclusive by word',
-    rules: { plan: { ...exclusive, ...speaks } },
+    name: 'again, exclusive, level 2',
+    rules: { plan: { ...exclusive, ...level2 } },
     plot: 'again',
     end: releaseA
   },
-  { name: 'again, rehearsed', rules: { plan: looks }, plot: 'again', end: releaseA },
+  { name: 'again, rehearsed', rules: { plan: withShadow }, plot: 'again', end: releaseA },
   { name: 'again, memory for one', rules: { alone: true }, plot: 'again', end: releaseA },
   {
     name: 'again, and never primary',
-    rules: { plan: speaks, takeover: 'takeover-timeout' },
+    rules: { plan: level2, takeover: 'takeover-timeout' },
     plot: 'again',
     end: releaseA
   },
   { name: 'rollback that accepts a loss', rules: { plan: oneWay }, plot: 'loss', end: releaseA }
 ]
 
-/** Tells a story on from wherever the machine stands. */
+/** Continues a scenario from the host's current state. */
 export function tell(world: World, { plot, left }: Story): void {
   for (let round = 0; round < 16; round++) {
     const { op } = world.state
-    const isOver = op?.state === left && isTold(world, plot)
-    // What is left to an operator is kept alive all the same.
+    const isOver = op?.state === left && isFinished(world, plot)
+    // A stuck release is still restarted.
     if (isOver && left === 'stuck') world.pass(5_000)
     if (isOver) return
-    const isThere = op === null && world.state.pointer?.release === releaseB
-    if (isThere && plot === 'undo') {
+    const isUpgraded = op === null && world.state.pointer?.release === releaseB
+    if (isUpgraded && plot === 'undo') {
       world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + 60_000, why: 'halted' })
-    } else if (isThere && plot === 'loss') world.tell({ tag: 'rollback', acceptLoss: true })
+    } else if (isUpgraded && plot === 'loss') world.tell({ tag: 'rollback', acceptLoss: true })
     else if (plot === 'crash' && op?.state === 'trial') crash(world)
     else if (plot === 'again') world.tell({ tag: 'restart' })
     else if (plot === 'shadow') {
@@ -231,34 +232,34 @@ export function tell(world: World, { plot, left }: Story): void {
   }
 }
 
-/** What must be when a story is over; null: it is. */
-export function problem(world: World, story: Story): string | null {
+/** Checks the final state. Returns the first violation, or null. */
+export function problem(world: World, scenario: Story): string | null {
   const { op, pointer } = world.state
-  const { left, or } = story
-  const end = or !== undefined && world.serving === or ? or : story.end
+  const { left, or } = scenario
+  const end = or !== undefined && world.serving === or ? or : scenario.end
   if (op?.state !== left) return `still ${op?.state ?? 'idle'}`
   if (world.serving !== end) return `serves ${world.serving?.slice(0, 1) ?? 'nothing'}`
-  if (world.pointer?.release !== end || pointer?.release !== end) return 'names another one'
+  if (world.pointer?.release !== end || pointer?.release !== end) return 'wrong pointer'
   if (left === undefined && pointer.phase !== 'committed') return 'is not committed'
   const running = [world.procs.a, world.procs.b].filter(
     (proc) => proc !== null && proc.role !== 'down'
   )
   if (running.length !== 1) return `${running.length} processes`
-  if (running[0]?.gen !== pointer.gen) return 'runs on other state than it names'
+  if (running[0]?.gen !== pointer.gen) return 'runs on the wrong state generation'
   if (world.snapshots.size > 0) return 'a copy is left'
   return [...world.gens.values()].every(({ sealed }) => sealed) ? null : 'half a generation is left'
 }
 
-function isTold({ state, done }: World, plot: Plot): boolean {
-  if (plot === 'again') return done.some((one) => one.tag === 'report' && one.again === true)
-  const there = state.pointer?.release
+function isFinished({ state, done }: World, plot: Script): boolean {
+  if (plot === 'again') return done.some((command) => command.tag === 'report' && command.again === true)
+  const current = state.pointer?.release
   switch (plot) {
     case 'good':
-      return there === releaseB
+      return current === releaseB
     case 'shadow':
       return state.op?.verdicts !== null && state.op?.turn === 'no'
     case 'bad':
-      return isQuarantined(state, releaseB) || (state.op === null && there === releaseB)
+      return isQuarantined(state, releaseB) || (state.op === null && current === releaseB)
     case 'undo':
     case 'loss':
       return isQuarantined(state, releaseB)

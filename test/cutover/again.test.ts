@@ -1,5 +1,5 @@
-// A control starts anew what it runs, as others start the new version: the same steps, and the
-// pointer names the same pair all along.
+// A control node restarts its current release through the same steps as an upgrade, while the
+// pointer keeps its release and generation.
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Report } from '../../lib/cutover/commands.ts'
@@ -15,7 +15,7 @@ function reportsOf(world: World): readonly Report[] {
   return world.done.filter((command) => command.tag === 'report')
 }
 
-/** A node on `releaseA` that restarts it; its slot before. */
+/** Restarts a node on `releaseA`. `before` is the slot that served until then. */
 function restarted(rules: Rules): { readonly world: World; readonly before: string | null } {
   const world = installed(releaseA, rules)
   const before = world.routed
@@ -23,7 +23,7 @@ function restarted(rules: Rules): { readonly world: World; readonly before: stri
   return { world, before }
 }
 
-test('what runs gives way to itself, by every kind of hand-over', (t) => {
+test('a restart replaces the process in every handover mode', (t) => {
   const kinds: readonly Rules[] = [
     {},
     { plan: { handover: 'exclusive' } },
@@ -52,7 +52,7 @@ test('what runs gives way to itself, by every kind of hand-over', (t) => {
   }
 })
 
-test('one that fails is taken back to the process beside it, and stands in no quarantine', (t) => {
+test('a failed restart returns to the old process without quarantine', (t) => {
   const { world, before } = restarted({ plan: overlap })
   world.exit(world.routed!)
   t.is(world.serving, releaseA)
@@ -63,7 +63,7 @@ test('one that fails is taken back to the process beside it, and stands in no qu
   t.alike([report?.result, report?.reason, report?.again], ['failed', 'exit', true])
 })
 
-test('one that neither starts nor comes back is kept alive like any app, and asks nobody', (t) => {
+test('an app that fails to start after a restart is retried without an alarm', (t) => {
   const start = { [releaseA]: 'exit' } as const
   const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
   world.tell({ tag: 'restart' })
@@ -74,7 +74,7 @@ test('one that neither starts nor comes back is kept alive like any app, and ask
   t.is(world.serving, releaseA)
 })
 
-test('what waits for its turn makes room, and comes back after it', (t) => {
+test('a restart displaces a waiting upgrade, which can proceed afterwards', (t) => {
   const world = installed(releaseA)
   world.tell({ tag: 'want', release: releaseB, kind: 'code' })
   t.is(world.state.op?.state, 'waiting')
@@ -87,18 +87,18 @@ test('what waits for its turn makes room, and comes back after it', (t) => {
   t.is(world.pointer?.prev?.release, releaseA)
 })
 
-test('nothing is restarted while it is held, unwell, going back or on its way elsewhere', (t) => {
+test('no restart begins while held, unhealthy, rolling back or upgrading', (t) => {
   const held = installed(releaseA)
   held.tell({ tag: 'hold', on: true })
-  const ill = installed(releaseA)
-  ill.tell({ tag: 'unhealthy', slot: ill.state.live })
+  const unhealthy = installed(releaseA)
+  unhealthy.tell({ tag: 'unhealthy', slot: unhealthy.state.live })
   const busy = installed(releaseA)
   upgrade(busy, releaseB)
   const leaving = installed(releaseA)
   upgrade(leaving, releaseB)
   leaving.pass(HOUR)
   leaving.tell({ tag: 'undo', release: releaseB, atMs: leaving.nowMs + HOUR, why: 'halted' })
-  for (const world of [held, ill, busy, leaving]) {
+  for (const world of [held, unhealthy, busy, leaving]) {
     t.absent(mayRestart(world.state))
     const starts = world.commands('start').length
     world.tell({ tag: 'restart' })
@@ -106,19 +106,19 @@ test('nothing is restarted while it is held, unwell, going back or on its way el
   }
 })
 
-test('a hold ends one in its shadow, and its release may be halted meanwhile', (t) => {
-  const looks = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
-  const { world } = restarted(looks)
+test('a hold cancels a restart in its shadow run, and a halt does not', (t) => {
+  const withShadow = { plan: { shadow: 'prefer', phoneHome: 'prefer' }, shadow: 'silent' } as const
+  const { world } = restarted(withShadow)
   t.is(world.state.op?.state, 'shadow')
   world.tell({ tag: 'halted', release: releaseA, why: 'halted' })
-  t.is(world.state.op?.state, 'shadow', 'that is for the undo to say')
+  t.is(world.state.op?.state, 'shadow', 'a halt acts only through an undo')
   world.tell({ tag: 'hold', on: true })
   t.is(world.state.op, null)
   t.is(world.serving, releaseA)
   t.alike([reportsOf(world)[0]?.result, world.state.quarantine], ['dropped', []])
 })
 
-test('an undo waits for a restart to end, and then leads where it led before', (t) => {
+test('an undo waits for a restart and keeps its rollback target', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.pass(HOUR)
@@ -126,13 +126,13 @@ test('an undo waits for a restart to end, and then leads where it led before', (
   t.is(world.state.op?.state, 'trial')
   world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + MINUTE, why: 'halted' })
   world.pass(2 * MINUTE)
-  t.is(world.serving, releaseB, 'two hand-overs at once are none')
+  t.is(world.serving, releaseB, 'one handover at a time')
   world.pass(HOUR)
   t.is(world.serving, releaseA)
   t.is(world.state.undo, null)
 })
 
-test('a journal with a restart in it is read as it was written', (t) => {
+test('a journal containing a restart replays to the same state', (t) => {
   const { world } = restarted({ plan: exclusive })
   t.alike(replay(world).op, world.state.op)
   world.pass(HOUR)

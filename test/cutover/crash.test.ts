@@ -1,3 +1,4 @@
+/** The cutover state machine under journal replay, repeated crashes and random events. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
@@ -9,21 +10,21 @@ import { installed, replay, upgrade } from './upgrades.ts'
 import { Killed, releaseA, releaseB, releaseC, type World } from './world.ts'
 import type { Rules } from './rules.ts'
 
-/** Story of one upgrade; told again after each kill until it ends. */
-function tell(world: World, story: 'good' | 'undo'): void {
+/** Drives one upgrade to its end. */
+function drive(world: World, story: 'good' | 'undo'): void {
   for (let round = 0; round < 12; round++) {
     const { state } = world
-    const isThere = state.op === null && state.pointer?.release === releaseB
-    if (isThere && story === 'good') return
+    const isUpgraded = state.op === null && state.pointer?.release === releaseB
+    if (isUpgraded && story === 'good') return
     if (isQuarantined(state, releaseB)) return
-    if (isThere) {
+    if (isUpgraded) {
       world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + 60_000, why: 'halted' })
     } else upgrade(world, releaseB)
     world.pass(700_000)
   }
 }
 
-const stories: readonly { rules: Rules; story: 'good' | 'undo' }[] = [
+const scenarios: readonly { rules: Rules; story: 'good' | 'undo' }[] = [
   { rules: {}, story: 'good' },
   { rules: { plan: { handover: 'exclusive' } }, story: 'good' },
   { rules: {}, story: 'undo' },
@@ -31,15 +32,15 @@ const stories: readonly { rules: Rules; story: 'good' | 'undo' }[] = [
   { rules: { start: { [releaseB]: 'exit' } }, story: 'good' }
 ]
 
-test('a replay of the journal says what the machine knows', (t) => {
-  for (const { rules, story } of stories) {
+test('replaying the journal reproduces the state', (t) => {
+  for (const { rules, story } of scenarios) {
     const world = installed(releaseA, rules)
-    tell(world, story)
-    const again = replay(world)
-    t.alike(again.op, world.state.op)
-    t.alike(again.quarantine, world.state.quarantine)
-    t.is(again.lastOp, world.state.lastOp)
-    t.is(again.gcAt, world.state.gcAt)
+    drive(world, story)
+    const replayed = replay(world)
+    t.alike(replayed.op, world.state.op)
+    t.alike(replayed.quarantine, world.state.quarantine)
+    t.is(replayed.lastOp, world.state.lastOp)
+    t.is(replayed.gcAt, world.state.gcAt)
   }
 })
 
@@ -50,7 +51,7 @@ test('a release that takes the machine down three times is given up', (t) => {
     try {
       world.killAfter = Infinity
       if (round > 0) world.restart(false)
-      // Dies with its machine as soon as it is started.
+      // The machine goes down as soon as the release starts.
       const before = world.edges.length
       world.killAfter = world.points + 20
       world.tell({ tag: 'want', release: releaseB, kind: 'code' })
@@ -120,10 +121,10 @@ const anyEvent: fc.Arbitrary<Event> = fc
       phoneHome: fc.constantFrom('off' as const, 'prefer' as const)
     })
   })
-  // Each member of the union finds its fields in the record; the others it does not read.
+  // The record has the fields of every event type; extra ones are ignored.
   .map((fields) => fields as unknown as Event)
 
-/** Every state that the stories of this file pass through. */
+/** Every state that the scenarios pass through. */
 function statesSeen(): readonly State[] {
   return allStories.flatMap((story) => {
     const world = installed(releaseA, story.rules)
@@ -132,7 +133,7 @@ function statesSeen(): readonly State[] {
   })
 }
 
-test('no order of events ever throws, and what is ignored changes nothing', (t) => {
+test('no event sequence throws, and ignored events have no effect', (t) => {
   const seen = statesSeen()
   const triples = new Set<string>()
   fc.assert(

@@ -1,3 +1,4 @@
+/** Encoding and corruption handling of the journal and the pointer file. */
 import test from 'brittle'
 import { concat, fromText, toText } from '../../lib/base/bytes.ts'
 import { crc32 } from '../../lib/records/crc.ts'
@@ -16,11 +17,11 @@ const pointer: Pointer = {
   prev: { release: releaseA, gen: '0-1', back: 'code' }
 }
 
-test('the check sum is the usual CRC-32', (t) => {
+test('the checksum is standard CRC-32', (t) => {
   t.is(crc32(fromText('123456789')), 'cbf43926')
 })
 
-test('a pointer is one line that comes back as it was, and any other byte is damage', async (t) => {
+test('a pointer round-trips, and any changed byte is detected', async (t) => {
   const bytes = encodePointer(pointer)
   t.ok(bytes.byteLength < 512)
   t.alike(decodePointer(bytes), pointer)
@@ -79,22 +80,22 @@ test('damage in the middle, a gap and a newer format are told apart from a torn 
   t.is(found.lines.length, 1)
 })
 
-test('a journal of a version that knew less is read, and an upgrade under way goes on', (t) => {
+test('a journal from an older version with fewer fields is readable', (t) => {
   const whole = sample()
   const { lines } = decodeJournal(whole)
   const levels = ['level', 'fromLevel', 'prevLevel', 'split']
-  const ways = ['back', 'transition', 'shadow', 'phoneHome', 'verdicts', 'loss']
-  const older = lines.map((held) => {
-    const left = Object.entries(held).filter(([key]) => ![...levels, ...ways].includes(key))
+  const planFields = ['back', 'transition', 'shadow', 'phoneHome', 'verdicts', 'loss']
+  const older = lines.map((entry) => {
+    const left = Object.entries(entry).filter(([key]) => ![...levels, ...planFields].includes(key))
     const json = JSON.stringify(Object.fromEntries(left))
     return fromText(`${crc32(fromText(json))} ${json}\n`)
   })
   const found = decodeJournal(concat(older))
   t.is(found.fault, null)
-  t.alike(found.lines, lines, 'what it could not know reads as the plainest there is')
+  t.alike(found.lines, lines, 'missing fields get defaults')
 })
 
-test('a rehearsal that was under way is read as it was, and waits for its turn again', (t) => {
+test('an interrupted rehearsal is recovered as waiting', (t) => {
   const world = installed(releaseA, {
     plan: { shadow: 'prefer', phoneHome: 'require', level: 2, back: 'snapshot' },
     shadow: 'silent'

@@ -1,3 +1,4 @@
+/** Checks every pair of state and event against the table of accepted events. */
 import test from 'brittle'
 import type { Event } from '../../lib/cutover/events.ts'
 import type { Op, State } from '../../lib/cutover/state.ts'
@@ -6,7 +7,7 @@ import { stories, tell } from '../crash/stories.ts'
 import { installed } from './upgrades.ts'
 import { releaseA, releaseB, releaseC } from './world.ts'
 
-/** Nobody writes `built`: building belongs to fetching. */
+/** `built` is never entered: building is part of fetching. */
 type StateName = Exclude<Op['state'], 'built'> | 'idle'
 
 /** One event of each kind, about the upgrade to `releaseB` and about both slots. */
@@ -16,7 +17,7 @@ function eventsFor({ op, pointer, pending }: State): readonly Event[] {
   const plan = { gen: '1-1', handover: 'overlap', warmMs: 5, observeMs: 5 } as const
   const same = { transition: false, restarts: true, maxPauseMs: null } as const
   const more = { level: 0, split: false, back: 'code', ...same } as const
-  const looks = { shadow: 'off', phoneHome: 'off' } as const
+  const checks = { shadow: 'off', phoneHome: 'off' } as const
   const release = releaseB
   const slots = (['a', 'b'] as const).flatMap((slot): readonly Event[] => [
     ...(['healthy', 'unhealthy', 'start-timeout', 'ended', 'watchdog', 'loaded'] as const).map(
@@ -37,7 +38,7 @@ function eventsFor({ op, pointer, pending }: State): readonly Event[] {
     ...(['preflighted', 'fetched', 'verified', 'placed', 'no-source', 'hash-differs'] as const).map(
       (tag) => ({ tag, op: number })
     ),
-    { tag: 'prepared', op: number, plan: { ...plan, ...more, ...looks } },
+    { tag: 'prepared', op: number, plan: { ...plan, ...more, ...checks } },
     { tag: 'failed', op: number, reason: 'disk' },
     { tag: 'go', release },
     { tag: 'shadow', release },
@@ -68,7 +69,7 @@ const always = ['floor', 'hold']
 
 const early = ['failed', 'halted', 'superseded', 'undo'] as const
 
-/** Events that each state has an edge for, beside those of processes; all others are ignored. */
+/** Events each state accepts, apart from slot events. All others are ignored. */
 const table: Readonly<Record<StateName, readonly string[]>> = {
   idle: [
     'apply',
@@ -115,31 +116,31 @@ test('each state takes the events of its edges and ignores every other one', (t)
           continue
         }
         ignored++
-        const isStill = result.state === state
-        if (!isStill || result.lines.length + result.commands.length > 0) {
+        const isUnchanged = result.state === state
+        if (!isUnchanged || result.lines.length + result.commands.length > 0) {
           t.fail(`${event.tag} in ${name} is ignored and does something`)
         }
       }
     }
-    const mine = [...taken].filter((tag) => !always.includes(tag)).toSorted()
-    t.alike(mine, table[name].toSorted(), name)
+    const accepted = [...taken].filter((tag) => !always.includes(tag)).toSorted()
+    t.alike(accepted, table[name].toSorted(), name)
   }
   t.comment(`${pairs} pairs, ${ignored} of them ignored`)
 })
 
-/** Every state that the stories pass, by the name of what is under way. */
+/** The states that the scenarios reach, grouped by operation state. */
 function statesByName(): ReadonlyMap<StateName, readonly State[]> {
   const found = new Map<StateName, State[]>()
-  // what is started anew has the same edges, and is no upgrade to `releaseB`
-  for (const story of stories.filter(({ plot }) => plot !== 'again')) {
-    const world = installed(releaseA, story.rules)
+  // Restarts use the same edges but do not upgrade to `releaseB`.
+  for (const scenario of stories.filter(({ plot }) => plot !== 'again')) {
+    const world = installed(releaseA, scenario.rules)
     const before = world.states.length
-    tell(world, story)
+    tell(world, scenario)
     for (const state of world.states.slice(before)) {
       const name = state.op?.state ?? 'idle'
       if (name === 'built') continue
-      const held = found.get(name) ?? []
-      if (held.length < 400) found.set(name, [...held, state])
+      const group = found.get(name) ?? []
+      if (group.length < 400) found.set(name, [...group, state])
     }
   }
   return found

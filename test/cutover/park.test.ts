@@ -1,5 +1,4 @@
-// An era begins that what runs does not support: the app ends, stays away without a restart loop,
-// and comes back with a release that does.
+// An app that does not support the current era is stopped until a release that does arrives.
 import test from 'brittle'
 import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB, releaseC } from './world.ts'
@@ -21,7 +20,7 @@ test('a parked app ends, is not started again, and the next release takes its pl
   t.is(world.pointer?.release, releaseB)
 })
 
-test('who supports it in the end is started again as it was', (t) => {
+test('an unparked release is started again', (t) => {
   const world = installed(releaseA)
   world.tell({ tag: 'park', releases: [releaseA] })
   world.tell({ tag: 'park', releases: [] })
@@ -29,7 +28,7 @@ test('who supports it in the end is started again as it was', (t) => {
   t.is(world.commands('start').length, 1)
 })
 
-test('a trial that an era ends early stays, and then its app ends', (t) => {
+test('parking during a trial commits it and then stops the app', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   t.is(world.state.op?.state, 'trial')
@@ -38,7 +37,7 @@ test('a trial that an era ends early stays, and then its app ends', (t) => {
   world.tell({ tag: 'park', releases: [releaseA, releaseB] })
   t.alike([world.slots.a, world.slots.b], [null, null])
   world.tell({ tag: 'park', releases: [releaseA, releaseB] })
-  t.is(world.commands('end').length, 2, 'told again it is the same')
+  t.is(world.commands('end').length, 2, 'parking is idempotent')
   upgrade(world, releaseC)
   t.is(world.serving, releaseC)
 })

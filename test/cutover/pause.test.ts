@@ -6,21 +6,21 @@ import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB, type World } from './world.ts'
 
 /**
- * `handover.maxPause` of `ota.json`: for how long an exclusive hand-over may leave nobody serving,
- * as the rehearsal measures it and as it turns out.
+ * Tests `handover.maxPause`, the downtime limit of an exclusive handover, against both the
+ * rehearsal's estimate and the actual pause.
  */
 const bounded = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 5_000 } as const
-const moves = { ...bounded, transition: true, back: 'snapshot' } as const
+const migrating = { ...bounded, transition: true, back: 'snapshot' } as const
 
 function lastReason(world: World): string | undefined {
   return world.state.quarantine.at(-1)?.code
 }
 
-test('a rehearsal that took too long keeps a release waiting, and nobody is blamed', (t) => {
+test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
   const slow: readonly [Partial<HandoverPlan>, { migration?: number; start?: number }][] = [
     [bounded, { start: 3_400 }],
-    [moves, { migration: 3_400 }],
-    [moves, { migration: 1_700, start: 1_700 }]
+    [migrating, { migration: 3_400 }],
+    [migrating, { migration: 1_700, start: 1_700 }]
   ]
   for (const [plan, tookMs] of slow) {
     const world = installed(releaseA, { plan, tookMs })
@@ -33,46 +33,46 @@ test('a rehearsal that took too long keeps a release waiting, and nobody is blam
     world.rules = { plan }
     world.pass(HOUR)
     world.tell({ tag: 'go', release: releaseB })
-    t.is(world.serving, releaseB, 'in a quieter hour it is quicker')
+    t.is(world.serving, releaseB, 'a faster retry succeeds')
   }
 })
 
-test('in a window and by an operator’s yes it may take as long as it takes', (t) => {
+test('a maintenance window or operator approval lifts the limit', (t) => {
   const rules = { plan: bounded, tookMs: { start: 60_000 } }
   const open = installed(releaseA, { ...rules, mayPause: true })
   upgrade(open, releaseB)
   t.is(open.serving, releaseB)
-  const asked = installed(releaseA, rules)
-  upgrade(asked, releaseB)
-  t.is(asked.serving, releaseA)
-  asked.rules = { ...rules, mayPause: true }
-  asked.tell({ tag: 'apply', release: releaseB })
-  asked.tell({ tag: 'go', release: releaseB })
-  t.is(asked.serving, releaseB, 'at once, not after its hour')
+  const approved = installed(releaseA, rules)
+  upgrade(approved, releaseB)
+  t.is(approved.serving, releaseA)
+  approved.rules = { ...rules, mayPause: true }
+  approved.tell({ tag: 'apply', release: releaseB })
+  approved.tell({ tag: 'go', release: releaseB })
+  t.is(approved.serving, releaseB, 'without the retry delay')
 })
 
-test('what loads behind the lock of the old version, and what overlaps, makes no pause', (t) => {
+test('start time does not count for level 2 or overlapping handovers', (t) => {
   const tookMs = { start: 60_000 }
-  const byWord = installed(releaseA, { plan: { ...bounded, level: 2 }, tookMs })
-  upgrade(byWord, releaseB)
-  t.is(byWord.serving, releaseB)
-  const beside = installed(releaseA, { plan: { ...bounded, handover: 'overlap' }, tookMs })
-  upgrade(beside, releaseB)
-  t.is(beside.serving, releaseB)
+  const level2 = installed(releaseA, { plan: { ...bounded, level: 2 }, tookMs })
+  upgrade(level2, releaseB)
+  t.is(level2.serving, releaseB)
+  const overlap = installed(releaseA, { plan: { ...bounded, handover: 'overlap' }, tookMs })
+  upgrade(overlap, releaseB)
+  t.is(overlap.serving, releaseB)
 })
 
-test('a hand-over that leaves nobody serving for longer is taken back (30, 31)', (t) => {
+test('a handover that exceeds the limit is rolled back (edges 30, 31)', (t) => {
   const start = { [releaseB]: 'silent' } as const
   const starts = installed(releaseA, { plan: { ...bounded, shadow: 'off' }, start })
   upgrade(starts, releaseB)
   t.is(starts.pointer?.release, releaseB)
   starts.pass(4_999)
-  t.is(starts.pointer?.release, releaseB, 'within its word')
+  t.is(starts.pointer?.release, releaseB, 'within the limit')
   starts.pass(1)
   t.is(starts.serving, releaseA)
   t.is(lastReason(starts), 'pause')
   t.alike(starts.edges.slice(-2), [31, 33])
-  const migrates = installed(releaseA, { plan: moves, migrate: 'silent' })
+  const migrates = installed(releaseA, { plan: migrating, migrate: 'silent' })
   upgrade(migrates, releaseB)
   t.is(migrates.serving, null)
   migrates.pass(5_000)
@@ -81,8 +81,8 @@ test('a hand-over that leaves nobody serving for longer is taken back (30, 31)',
   t.is(migrates.edges.at(-1), 30)
 })
 
-test('where no way leads back a slow start is waited for', (t) => {
-  const plan = { ...moves, back: 'none' } as const
+test('a slow start is tolerated when rollback is impossible', (t) => {
+  const plan = { ...migrating, back: 'none' } as const
   const world = installed(releaseA, { plan, start: { [releaseB]: 'silent' } })
   upgrade(world, releaseB)
   world.pass(30_000)
@@ -91,7 +91,7 @@ test('where no way leads back a slow start is waited for', (t) => {
   t.is(world.routed, 'b')
 })
 
-test('S70 one that ends before it ever served is taken back at its first exit', (t) => {
+test('S70 a version that never served is rolled back at its first exit', (t) => {
   const start = { [releaseB]: 'exit' } as const
   const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
   upgrade(world, releaseB)

@@ -1,23 +1,23 @@
 import type { Reason } from '../../lib/cutover/reasons.ts'
 import type { HandoverPlan, Verdict } from '../../lib/cutover/state.ts'
 
-/** How this machine and the releases on it behave; what is left out goes well. */
+/** Scripted behaviour of the simulated host and its releases. Omitted steps succeed. */
 export interface Rules {
-  /** Answer to a start of this release: default healthy; `silent`: not yet. */
+  /** Start result per release; healthy by default. `silent` gives no result. */
   readonly start?: Readonly<Record<string, 'healthy' | 'exit' | 'timeout' | 'silent'>>
-  /** Of the release that comes; all else as a plain program asks for it. */
+  /** Overrides for the new release's handover plan. */
   readonly plan?: Partial<HandoverPlan>
   readonly snapshot?: 'snapped' | 'unavailable' | Reason
   readonly rehearse?: 'rehearsed' | 'unavailable' | 'retry-later' | Reason
-  /** `silent`: it goes on until it is ended. */
+  /** `silent` runs until cancelled. */
   readonly shadow?: Verdict | 'silent' | Reason
   readonly migrate?: 'sealed' | 'silent' | Reason
-  /** What the migration took in the rehearsal, and the start in the shadow. */
+  /** Durations of the rehearsed migration and of the shadow's start. */
   readonly tookMs?: { readonly migration?: number; readonly start?: number }
   readonly mayPause?: boolean
   /** The machine has no memory for two processes at once. */
   readonly alone?: boolean
-  /** `same`: no program leads back, and its loss is declared. */
+  /** `same`: there is no down migration, and the release declares the data loss. */
   readonly down?: 'sealed' | 'same' | Reason
   readonly release?: 'released' | 'release-timeout'
   readonly takeover?: 'primary' | 'takeover-timeout'

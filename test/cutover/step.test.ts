@@ -1,3 +1,4 @@
+/** Install, upgrade, rollback and quarantine in the cutover state machine. */
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
@@ -7,7 +8,7 @@ import type { Event } from '../../lib/cutover/events.ts'
 import { installed, upgrade } from './upgrades.ts'
 import { releaseA, releaseB, releaseC, World } from './world.ts'
 
-test('a first install runs through every edge and stays', (t) => {
+test('a first install passes each stage and commits', (t) => {
   const world = new World()
   upgrade(world, releaseA)
   t.is(world.state.op?.state, 'trial')
@@ -19,7 +20,7 @@ test('a first install runs through every edge and stays', (t) => {
   t.is(world.pointer?.prev, null)
 })
 
-test('an upgrade starts beside the old version, keeps it warm, drains it and stays', (t) => {
+test('an overlapping upgrade keeps the old version warm, drains it and commits', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   t.is(world.serving, releaseB)
@@ -37,9 +38,9 @@ test('an upgrade starts beside the old version, keeps it warm, drains it and sta
 test('an exclusive upgrade stops the old version before it flips and starts the new one', (t) => {
   const world = installed(releaseA, { plan: { handover: 'exclusive' } })
   upgrade(world, releaseB)
-  const deeds = world.done.map(({ tag }) => tag)
-  t.ok(deeds.indexOf('end') < deeds.indexOf('flip'))
-  t.ok(deeds.indexOf('flip') < deeds.indexOf('start'))
+  const tags = world.done.map(({ tag }) => tag)
+  t.ok(tags.indexOf('end') < tags.indexOf('flip'))
+  t.ok(tags.indexOf('flip') < tags.indexOf('start'))
   t.alike(world.commands('route'), [
     { tag: 'route', slot: null },
     { tag: 'route', slot: 'b' }
@@ -61,7 +62,7 @@ test('a version that exits before it is healthy changes nothing and is quarantin
   t.ok(report?.tag === 'report' && report.result === 'failed' && report.why === 'own')
 })
 
-test('a release that is not well in time is taken for failed, and a hold for nothing', (t) => {
+test('a start timeout fails a release, while a hold only delays it', (t) => {
   const world = installed(releaseA, { start: { [releaseB]: 'timeout' } })
   upgrade(world, releaseB)
   t.is(world.state.quarantine[0]?.code, 'start-timeout')
@@ -77,7 +78,7 @@ test('a release that is not well in time is taken for failed, and a hold for not
   t.is(held.serving, releaseB)
 })
 
-test('the first exit while the old version is warm goes back at once', (t) => {
+test('an exit while the old version is warm rolls back at once', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.exit('b')
@@ -89,7 +90,7 @@ test('the first exit while the old version is warm goes back at once', (t) => {
   t.is(world.commands('start').length, 1, 'the old one was never restarted')
 })
 
-test('after the warm time a crash loop goes back, single exits do not', (t) => {
+test('after the warm period a crash loop rolls back, but a single exit does not', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.pass(60_000)
@@ -104,7 +105,7 @@ test('after the warm time a crash loop goes back, single exits do not', (t) => {
   t.is(world.state.quarantine[0]?.code, 'crash-loop')
 })
 
-test('the fourth boot goes back even when the exits lie far apart', (t) => {
+test('the fourth boot rolls back even when exits are far apart', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.pass(60_000)
@@ -115,19 +116,19 @@ test('the fourth boot goes back even when the exits lie far apart', (t) => {
   t.is(world.serving, releaseA)
 })
 
-test('S75 its own limit is held against a release, the hunger of the machine never', (t) => {
-  const greedy = installed(releaseA)
-  upgrade(greedy, releaseB)
-  greedy.tell({ tag: 'over-limit', slot: 'b' })
-  t.is(greedy.serving, releaseA)
-  t.is(greedy.state.quarantine[0]?.code, 'over-limit')
-  t.is(greedy.state.quarantine[0]?.why, 'own')
+test('S75 a release is blamed for exceeding its limit, not for host memory pressure', (t) => {
+  const overLimit = installed(releaseA)
+  upgrade(overLimit, releaseB)
+  overLimit.tell({ tag: 'over-limit', slot: 'b' })
+  t.is(overLimit.serving, releaseA)
+  t.is(overLimit.state.quarantine[0]?.code, 'over-limit')
+  t.is(overLimit.state.quarantine[0]?.why, 'own')
 
   const starved = installed(releaseA)
   upgrade(starved, releaseB)
   t.is(starved.state.op?.warm, true)
   starved.tell({ tag: 'starved', slot: 'b' })
-  t.is(starved.serving, releaseA, 'the old version has its place at once')
+  t.is(starved.serving, releaseA, 'the old version takes over')
   t.is(starved.state.quarantine[0]?.code, 'neighbour')
   t.is(starved.state.quarantine[0]?.why, 'host')
 
@@ -136,24 +137,24 @@ test('S75 its own limit is held against a release, the hunger of the machine nev
   alone.pass(60_000)
   t.is(alone.state.op?.warm, false)
   alone.tell({ tag: 'starved', slot: 'b' })
-  t.is(alone.state.op?.state, 'trial', 'nobody waits for its place: it is started again')
+  t.is(alone.state.op?.state, 'trial', 'restarted when no old version is warm')
 })
 
-test('bad health in the trial goes back, and a bad old version is not held against it', (t) => {
+test('bad health rolls a trial back; an unhealthy baseline blames the host', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.tell({ tag: 'unhealthy', slot: 'b' })
   t.is(world.state.quarantine[0]?.code, 'health')
   t.is(world.serving, releaseA)
 
-  const sick = installed(releaseA, { start: { [releaseB]: 'exit' } })
-  sick.tell({ tag: 'unhealthy', slot: 'a' })
-  upgrade(sick, releaseB)
-  t.is(sick.state.quarantine[0]?.code, 'baseline-bad')
-  t.is(sick.state.quarantine[0]?.why, 'host')
+  const unhealthy = installed(releaseA, { start: { [releaseB]: 'exit' } })
+  unhealthy.tell({ tag: 'unhealthy', slot: 'a' })
+  upgrade(unhealthy, releaseB)
+  t.is(unhealthy.state.quarantine[0]?.code, 'baseline-bad')
+  t.is(unhealthy.state.quarantine[0]?.why, 'host')
 })
 
-test('an undo comes at its time, from any rest, and starts the old version before it ends', (t) => {
+test('an undo runs when due and starts the old version before stopping the new', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.pass(700_000)
@@ -165,15 +166,15 @@ test('an undo comes at its time, from any rest, and starts the old version befor
   world.done.length = 0
   world.pass(5 * MINUTE)
   t.is(world.serving, releaseA)
-  const deeds = world.done.map(({ tag }) => tag)
-  t.ok(deeds.indexOf('start') < deeds.indexOf('end'))
+  const tags = world.done.map(({ tag }) => tag)
+  t.ok(tags.indexOf('start') < tags.indexOf('end'))
   t.is(world.state.quarantine[0]?.why, 'fleet')
   const [report] = world.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'undone' && report.why === 'fleet')
   t.is(world.commands('alarm').length, 0)
 })
 
-test('a resume cancels an undo that is not due and lifts what the fleet said, only that', (t) => {
+test('a resume cancels a pending undo and lifts only fleet quarantines', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + HOUR, why: 'halted' })
@@ -185,10 +186,10 @@ test('a resume cancels an undo that is not due and lifts what the fleet said, on
   t.absent(isQuarantined(world.state, releaseC))
   world.exit('b')
   world.tell({ tag: 'resume', release: releaseB, by: 'id' })
-  t.ok(isQuarantined(world.state, releaseB), 'what was seen here stays')
+  t.ok(isQuarantined(world.state, releaseB), 'a local quarantine stays')
 })
 
-test('without a way back an undo keeps the version and tells an operator once', (t) => {
+test('an undo without a previous version keeps the release and alarms once', (t) => {
   const world = new World()
   upgrade(world, releaseA)
   world.pass(700_000)
@@ -200,7 +201,7 @@ test('without a way back an undo keeps the version and tells an operator once', 
   t.alike(world.commands('alarm'), [{ tag: 'alarm', what: 'kept', release: releaseA }])
 })
 
-test('a floor bars the fleet and the operator, not the flight from a crash loop', (t) => {
+test('a floor blocks a requested rollback but not one after a crash', (t) => {
   const world = installed(releaseA)
   upgrade(world, releaseB)
   world.tell({ tag: 'floor', barred: [releaseA] })
@@ -238,7 +239,7 @@ test('an operator may keep a stuck release and roll back a good one', (t) => {
   t.is(world.serving, releaseA)
   t.is(world.state.quarantine[0]?.code, 'operator')
   world.tell({ tag: 'completed', release: releaseB })
-  t.ok(isQuarantined(world.state, releaseB), 'what an operator left is not tried by itself')
+  t.ok(isQuarantined(world.state, releaseB), 'not retried after an operator rollback')
   world.tell({ tag: 'clear', release: releaseB })
   t.absent(isQuarantined(world.state, releaseB))
 })
@@ -257,12 +258,12 @@ test('S111 the previous version stays a day from when the fleet is done, however
   t.alike(keep, { tag: 'gc', keep: [releaseB] })
 })
 
-test('a host cause is tried three times by itself, an own one once more after completion', (t) => {
+test('host failures are retried three times, release failures once after completion', (t) => {
   for (const reason of ['port', 'disk'] as const) {
     const world = installed(releaseA)
     const failing = (): void => {
       world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-      // The fake world has fetched it by then: a failure is taken up to `waiting`.
+      // The release is already fetched; failures are accepted up to `waiting`.
       world.tell({ tag: 'failed', op: world.state.op?.op ?? 0, reason })
       t.ok(isQuarantined(world.state, releaseB))
     }
@@ -275,13 +276,13 @@ test('a host cause is tried three times by itself, an own one once more after co
     }
     failing()
     world.pass(DAY)
-    const isShown = isQuarantined(world.state, releaseB)
-    t.is(isShown, reason === 'port', 'room alone is asked for once a day')
+    const isStillBlocked = isQuarantined(world.state, releaseB)
+    t.is(isStillBlocked, reason === 'port', 'only a full disk is retried daily')
     if (reason === 'disk') failing()
     world.tell({ tag: 'retry', release: releaseB, room: true })
-    t.is(isQuarantined(world.state, releaseB), reason === 'port', 'room ends the lack of it')
+    t.is(isQuarantined(world.state, releaseB), reason === 'port', 'free space lifts only disk')
     world.tell({ tag: 'apply', release: releaseB })
-    t.absent(isQuarantined(world.state, releaseB), 'an operator has seen to it')
+    t.absent(isQuarantined(world.state, releaseB), 'apply lifts the quarantine')
   }
 
   const own = installed(releaseA, { start: { [releaseC]: 'exit' } })
@@ -317,7 +318,7 @@ test('a halted, aborted or superseded release is dropped wherever it waits', (t)
   }
 })
 
-test('missing sources and wrong bytes are tried again without an end', (t) => {
+test('missing sources and hash mismatches are retried', (t) => {
   const world = installed(releaseA)
   world.tell({ tag: 'want', release: releaseB, kind: 'code' })
   const op = world.state.op!
@@ -338,7 +339,7 @@ test('an unknown kind is never acted on (S110)', (t) => {
   t.is(world.ignored.at(-1)?.tag, 'want')
 })
 
-test('a journal that cannot be read runs what it ran and starts no upgrade', (t) => {
+test('a damaged journal keeps the app running and blocks upgrades', (t) => {
   const world = installed(releaseA)
   world.journal = new TextEncoder().encode('rubbish\n')
   world.journal = new Uint8Array([...world.journal, ...world.journal])
@@ -350,7 +351,7 @@ test('a journal that cannot be read runs what it ran and starts no upgrade', (t)
   t.is(world.serving, releaseA, 'kept alive all the same')
 })
 
-test('every reason names whom it counts against and a code', (t) => {
+test('failure reasons map to a blame category and an error code', (t) => {
   const own: Reason[] = ['exit', 'crash-loop', 'health', 'start-timeout', 'tree-rule']
   const host: Reason[] = ['disk', 'denied', 'port', 'memory', 'command', 'baseline-bad']
   for (const reason of own) t.is(whyOf(reason), 'own')
@@ -387,5 +388,5 @@ test('a clock set ten years back or forth leaves nothing waiting for years', (t)
   upgrade(behind, releaseB)
   behind.nowMs += years
   behind.pass(0)
-  t.is(behind.serving, releaseB, 'a time that is long over is over')
+  t.is(behind.serving, releaseB, 'overdue deadlines expire')
 })

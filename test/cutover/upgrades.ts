@@ -1,11 +1,11 @@
-// What tests do with a machine on paper: install, upgrade, and read its journal again.
+// Helpers to install, upgrade and replay the journal on a simulated host.
 import { applyLine, emptyState } from '../../lib/cutover/fold.ts'
 import type { State } from '../../lib/cutover/state.ts'
 import { decodeJournal } from '../../lib/records/journal.ts'
 import type { Rules } from './rules.ts'
 import { World } from './world.ts'
 
-/** A world in which `release` was installed first and is committed. */
+/** A simulated host with `release` installed and committed. */
 export function installed(release: string, rules: Rules = {}): World {
   const level = rules.plan?.level ?? 0
   const world = new World({ plan: { level } })
@@ -19,13 +19,13 @@ export function installed(release: string, rules: Rules = {}): World {
   return world
 }
 
-/** Wants `release` and gives it its turn. */
+/** Requests `release` and allows its cutover. */
 export function upgrade(world: World, release: string): void {
   world.tell({ tag: 'want', release, kind: 'code' })
   world.tell({ tag: 'go', release })
 }
 
-/** What a replay of the journal says; must equal the state where it is persistent. */
+/** Replays the journal. The result must match the persistent part of the live state. */
 export function replay(world: World): State {
   return decodeJournal(world.journal).lines.reduce(applyLine, emptyState)
 }

@@ -22,22 +22,22 @@ export const releaseA = 'a'.repeat(52)
 export const releaseB = 'b'.repeat(52)
 export const releaseC = 'c'.repeat(52)
 
-/** Thrown by the world when its daemon is killed. */
+/** Thrown when the simulated daemon is killed. */
 export class Killed extends Error {}
 
-/** A process: it lives on when the daemon dies, and its `down` is remembered by the launcher. */
+/** An app process. It outlives the daemon, and the launcher remembers its exit. */
 interface Proc {
   readonly release: string
   readonly gen: string
   readonly role: 'waiting' | 'primary' | 'released' | 'down'
-  /** Whose tree it was started from. */
+  /** The release whose tree it was started from. */
   readonly tree: string
 }
 
 /**
- * One machine on paper: journal, pointer and generations survive, processes survive the daemon but
- * not the machine. The daemon is killed after `killAfter` points: each journal write and each
- * command is one. What must never be is looked for at every point.
+ * In-memory host for the cutover state machine. Journal, pointer and generations are durable;
+ * processes survive a daemon crash but not a reboot. Each journal write and command is a kill point
+ * at which invariants are checked. The daemon dies after `killAfter` points.
  */
 export class World {
   state: State = emptyState
@@ -66,7 +66,7 @@ export class World {
     this.rules = rules
   }
 
-  /** Feeds one event and everything that follows from it at once. */
+  /** Dispatches an event and all events that result from it. */
   tell(event: Event): void {
     this.#queue.push(event)
     this.#drain()
@@ -84,7 +84,7 @@ export class World {
     this.nowMs = end
   }
 
-  /** The daemon starts again; `alive`: only it had died. */
+  /** Restarts the daemon. If `alive`, app processes survived. */
   restart(alive: boolean): void {
     this.#queue = []
     if (!alive) {
@@ -93,13 +93,13 @@ export class World {
       this.routed = null
     }
     const { lines, fault } = decodeJournal(this.journal)
-    // A start sweeps copies, and state that is not sealed.
+    // Startup removes snapshots and unsealed generations.
     for (const [gen, { sealed }] of this.gens) if (!sealed) this.gens.delete(gen)
     this.snapshots.clear()
     const { pointer, routed, slots } = this
     const found: Found = { lines, fault, pointer, slots, routed, alive }
-    this.#take(recover(found, this.nowMs))
-    for (const name of ['a', 'b'] as const) this.#look(name, (event) => this.#queue.push(event))
+    this.#applyStep(recover(found, this.nowMs))
+    for (const name of ['a', 'b'] as const) this.#probe(name, (event) => this.#queue.push(event))
     this.#drain()
   }
 
@@ -108,7 +108,7 @@ export class World {
     this.tell({ tag: 'exited', slot, restarting })
   }
 
-  /** It is gone, and nobody has said so yet. */
+  /** Kills the process without reporting its exit. */
   kill(slot: SlotName): void {
     const proc = this.procs[slot]
     if (proc !== null) this.procs[slot] = { ...proc, role: 'down' }
@@ -141,30 +141,30 @@ export class World {
     for (let event = this.#queue.shift(); event !== undefined; event = this.#queue.shift()) {
       const result = step(this.state, event, this.nowMs)
       if (result.ignored) this.ignored.push(event)
-      this.#take(result)
+      this.#applyStep(result)
     }
   }
 
-  #take(result: ReturnType<typeof step>): void {
+  #applyStep(result: ReturnType<typeof step>): void {
     if (result.lines.length > 0) {
       this.#append(result.lines)
       this.writes++
-      this.#point()
+      this.#killPoint()
     }
     this.state = result.state
     this.states.push(result.state)
     for (const command of result.commands) {
       this.done.push(command)
       this.#perform(command, (event) => void this.#queue.push(event))
-      this.#point()
+      this.#killPoint()
     }
   }
 
-  #point(): void {
+  #killPoint(): void {
     const { pointer } = this
-    if (pointer !== null && !this.placed.has(pointer.release)) throw new Error('half a tree')
+    if (pointer !== null && !this.placed.has(pointer.release)) throw new Error('missing tree')
     if (pointer !== null && this.gens.get(pointer.gen)?.sealed !== true) {
-      throw new Error(`half a generation: ${pointer.gen}`)
+      throw new Error(`unsealed generation: ${pointer.gen}`)
     }
     if (++this.points >= this.killAfter) throw new Killed()
   }
@@ -175,21 +175,21 @@ export class World {
     for (const line of lines) if (line.tag === 'edge') this.edges.push(line.edge)
   }
 
-  #perform(command: Command, say: (event: Event) => void): void {
+  #perform(command: Command, emit: (event: Event) => void): void {
     switch (command.tag) {
       case 'preflight':
-        return say({ tag: 'preflighted', op: command.op })
+        return emit({ tag: 'preflighted', op: command.op })
       case 'fetch':
-        return say({ tag: 'fetched', op: command.op })
+        return emit({ tag: 'fetched', op: command.op })
       case 'verify':
-        return say({ tag: 'verified', op: command.op })
+        return emit({ tag: 'verified', op: command.op })
       case 'place':
         this.placed.add(command.release)
-        return say({ tag: 'placed', op: command.op })
+        return emit({ tag: 'placed', op: command.op })
       case 'prepare':
-        return say({ tag: 'prepared', op: command.op, plan: this.#plan(command) })
+        return emit({ tag: 'prepared', op: command.op, plan: this.#plan(command) })
       case 'confirm':
-        return say({
+        return emit({
           tag: 'confirmed',
           op: command.op,
           mayPause: this.rules.mayPause === true,
@@ -199,21 +199,21 @@ export class World {
       case 'rehearse':
       case 'shadow':
       case 'end-shadow':
-        return this.#rehearse(command, say)
+        return this.#rehearse(command, emit)
       case 'migrate':
       case 'down':
-        return this.#makeState(command, say)
+        return this.#migrate(command, emit)
       case 'start':
       case 'end':
       case 'release':
       case 'takeover':
       case 'resume':
-        return this.#process(command, say)
+        return this.#process(command, emit)
       case 'route':
         this.routed = command.slot
         return
       case 'flip':
-        return this.#flip(command.pointer, say)
+        return this.#flip(command.pointer, emit)
       case 'discard':
         for (const [gen, { op }] of this.gens) {
           const isUsed = gen === this.pointer?.gen || gen === this.pointer?.prev?.gen
@@ -225,7 +225,7 @@ export class World {
         const proc = this.procs[slot]
         if (proc === null || proc.role === 'down') return
         this.procs[slot] = { ...proc, release }
-        return say({ tag: this.rules.tell?.[release] ?? 'primary', slot })
+        return emit({ tag: this.rules.tell?.[release] ?? 'primary', slot })
       }
       case 'gc':
         for (const proc of [this.procs.a, this.procs.b]) {
@@ -253,119 +253,119 @@ export class World {
 
   #rehearse(
     command: Command & { tag: 'snapshot' | 'rehearse' | 'shadow' | 'end-shadow' },
-    say: (event: Event) => void
+    emit: (event: Event) => void
   ): void {
     const { tag, op } = command
     const { snapshot = 'snapped', rehearse = 'rehearsed', shadow = 'pass' } = this.rules
     if (tag === 'end-shadow') {
       this.snapshots.delete(op)
-      // What it ends says nothing any more.
+      // A cancelled rehearsal emits no more events.
       const mute = ['snapped', 'rehearsed', 'retry-later', 'unavailable', 'shadowed', 'failed']
       this.#queue = this.#queue.filter((event) => !mute.includes(event.tag))
     } else if (tag === 'snapshot') {
       if (snapshot === 'snapped') this.snapshots.add(op)
-      if (snapshot === 'snapped') say({ tag: 'snapped', op })
-      else if (snapshot === 'unavailable') say({ tag: 'unavailable', op, what: 'snapshot' })
-      else say({ tag: 'failed', op, reason: snapshot })
+      if (snapshot === 'snapped') emit({ tag: 'snapped', op })
+      else if (snapshot === 'unavailable') emit({ tag: 'unavailable', op, what: 'snapshot' })
+      else emit({ tag: 'failed', op, reason: snapshot })
     } else if (tag === 'rehearse') {
       const { migration: pauseMs = 0 } = this.rules.tookMs ?? {}
-      if (rehearse === 'rehearsed') say({ tag: rehearse, op, pauseMs })
-      else if (rehearse === 'retry-later') say({ tag: rehearse, op })
-      else if (rehearse === 'unavailable') say({ tag: 'unavailable', op, what: 'rehearse' })
-      else say({ tag: 'failed', op, reason: rehearse })
+      if (rehearse === 'rehearsed') emit({ tag: rehearse, op, pauseMs })
+      else if (rehearse === 'retry-later') emit({ tag: rehearse, op })
+      else if (rehearse === 'unavailable') emit({ tag: 'unavailable', op, what: 'rehearse' })
+      else emit({ tag: 'failed', op, reason: rehearse })
     } else {
-      say({ tag: 'shadow-ready', op })
+      emit({ tag: 'shadow-ready', op })
       if (shadow === 'silent') return
       const isVerdict = shadow === 'pass' || shadow === 'unavailable' || shadow === 'off'
       const { start: readyMs = 0 } = this.rules.tookMs ?? {}
-      if (isVerdict) say({ tag: 'shadowed', op, shadow, phoneHome: shadow, readyMs })
-      else say({ tag: 'failed', op, reason: shadow === 'fail' ? 'health' : shadow })
+      if (isVerdict) emit({ tag: 'shadowed', op, shadow, phoneHome: shadow, readyMs })
+      else emit({ tag: 'failed', op, reason: shadow === 'fail' ? 'health' : shadow })
     }
   }
 
-  /** Nobody may write while state is made of what was written. */
-  #makeState(command: Command & { tag: 'migrate' | 'down' }, say: (event: Event) => void): void {
+  /** Migrates state, checking that no writer is active. */
+  #migrate(command: Command & { tag: 'migrate' | 'down' }, emit: (event: Event) => void): void {
     const { tag, op, from } = command
     for (const proc of [this.procs.a, this.procs.b]) {
       if (proc?.role === 'primary') throw new Error(`${tag} beside a writer`)
     }
-    const how = this.rules[tag] ?? 'sealed'
-    if (how === 'same') return say({ tag: 'sealed', op, gen: (command as { to: Pair }).to.gen })
-    if (how !== 'sealed' && how !== 'silent') return say({ tag: 'failed', op, reason: how })
-    if (how === 'silent') return
+    const outcome = this.rules[tag] ?? 'sealed'
+    if (outcome === 'same') return emit({ tag: 'sealed', op, gen: (command as { to: Pair }).to.gen })
+    if (outcome !== 'sealed' && outcome !== 'silent') return emit({ tag: 'failed', op, reason: outcome })
+    if (outcome === 'silent') return
     const gen = `${tag === 'migrate' ? 2 : 1}-${this.gens.size + 10 * op}`
     this.gens.set(gen, { sealed: false, op, rejected: false })
-    // A kill lies between, as in life.
+    // Allow a kill between creating and sealing.
     if (this.points + 1 >= this.killAfter) return
     this.gens.set(gen, { sealed: true, op, rejected: false })
-    say({ tag: 'sealed', op, gen })
-    if (this.gens.get(from.gen)?.sealed !== true) throw new Error('made of half a generation')
+    emit({ tag: 'sealed', op, gen })
+    if (this.gens.get(from.gen)?.sealed !== true) throw new Error('source is not sealed')
   }
 
   #process(
     command: Command & { tag: 'start' | 'end' | 'release' | 'takeover' | 'resume' },
-    say: (event: Event) => void
+    emit: (event: Event) => void
   ): void {
     const { slot } = command
     const proc = this.procs[slot]
-    if (command.tag === 'start') return this.#start(command, say)
+    if (command.tag === 'start') return this.#start(command, emit)
     if (proc === null || proc.role === 'down') {
       if (command.tag === 'end') this.procs[slot] = null
-      return command.tag === 'end' ? say({ tag: 'ended', slot }) : undefined
+      return command.tag === 'end' ? emit({ tag: 'ended', slot }) : undefined
     }
     switch (command.tag) {
       case 'end':
         this.procs[slot] = null
-        return say({ tag: 'ended', slot })
+        return emit({ tag: 'ended', slot })
       case 'release': {
         const { release = 'released' } = this.rules
         if (release === 'released') this.procs[slot] = { ...proc, role: 'released' }
-        return say({ tag: release, slot })
+        return emit({ tag: release, slot })
       }
       case 'takeover':
       case 'resume': {
         const answer = this.rules[command.tag] ?? 'primary'
-        if (answer === 'primary') this.#become(slot, proc)
-        return say({ tag: answer, slot })
+        if (answer === 'primary') this.#promote(slot, proc)
+        return emit({ tag: answer, slot })
       }
       default:
         return unreachable(command)
     }
   }
 
-  #start(command: Command & { tag: 'start' }, say: (event: Event) => void): void {
+  #start(command: Command & { tag: 'start' }, emit: (event: Event) => void): void {
     const { slot, release, gen, mode } = command
-    const held = this.procs[slot]
-    if (held !== null && held.role !== 'down') throw new Error(`slot ${slot} is in use`)
-    const beside = this.procs[slot === 'a' ? 'b' : 'a']
-    if (this.rules.alone === true && beside !== null && beside.role !== 'down') {
+    const existing = this.procs[slot]
+    if (existing !== null && existing.role !== 'down') throw new Error(`slot ${slot} is in use`)
+    const sibling = this.procs[slot === 'a' ? 'b' : 'a']
+    if (this.rules.alone === true && sibling !== null && sibling.role !== 'down') {
       throw new Error('two at once, and memory for one')
     }
     if (!this.placed.has(release)) throw new Error(`${release} is not in its folder`)
-    if (this.gens.get(gen)?.sealed !== true) throw new Error(`starts on half of ${gen}`)
+    if (this.gens.get(gen)?.sealed !== true) throw new Error(`${gen} is not sealed`)
     const proc: Proc = { release, gen, role: 'waiting', tree: release }
     if ((this.rules.start?.[release] ?? 'healthy') === 'exit') {
       this.procs[slot] = { ...proc, role: 'down' }
-      return say({ tag: 'exited', slot, restarting: false })
+      return emit({ tag: 'exited', slot, restarting: false })
     }
     this.procs[slot] = proc
-    if (mode === 'live') this.#become(slot, proc)
-    this.#look(slot, say)
+    if (mode === 'live') this.#promote(slot, proc)
+    this.#probe(slot, emit)
   }
 
-  /** What a prober finds. */
-  #look(slot: SlotName, say: (event: Event) => void): void {
+  /** Emits the result of a health probe. */
+  #probe(slot: SlotName, emit: (event: Event) => void): void {
     const proc = this.procs[slot]
     if (proc === null || proc.role === 'down' || proc.role === 'released') return
-    const how = this.rules.start?.[proc.release] ?? 'healthy'
+    const outcome = this.rules.start?.[proc.release] ?? 'healthy'
     const waits = proc.role === 'waiting' && this.rules.plan?.handover === 'exclusive'
-    if (how === 'silent') return
-    if (how !== 'healthy') say({ tag: 'start-timeout', slot })
-    else say({ tag: waits ? 'loaded' : 'healthy', slot })
+    if (outcome === 'silent') return
+    if (outcome !== 'healthy') emit({ tag: 'start-timeout', slot })
+    else emit({ tag: waits ? 'loaded' : 'healthy', slot })
   }
 
-  /** The lock of an exclusive app is held once; a generation is written only if it is named. */
-  #become(slot: SlotName, proc: Proc): void {
+  /** Makes a process primary, checking exclusivity and that its generation is current. */
+  #promote(slot: SlotName, proc: Proc): void {
     const others = this.procs[slot === 'a' ? 'b' : 'a']
     const isExclusive = this.rules.plan?.handover === 'exclusive'
     if (isExclusive && others?.role === 'primary') throw new Error('two writers')
@@ -375,14 +375,14 @@ export class World {
     this.procs[slot] = { ...proc, role: 'primary' }
   }
 
-  #flip(pointer: Pointer, say: (event: Event) => void): void {
+  #flip(pointer: Pointer, emit: (event: Event) => void): void {
     const before = this.pointer
     if (before !== null && before.gen !== pointer.gen && pointer.prev === null) {
       const left = this.gens.get(before.gen)
       if (left !== undefined) left.rejected = true
     }
     this.pointer = pointer
-    say({ tag: 'flipped', seq: pointer.seq })
+    emit({ tag: 'flipped', seq: pointer.seq })
   }
 }
 

@@ -1,5 +1,5 @@
-// One file, written and read again a window at a time. Whoever reads it gets exactly what was
-// written, or an error with a code, and nothing is written by reading.
+// Streaming bundle files. A read returns exactly what was written or a coded error, and never
+// writes to disk.
 import test, { type TestContext } from 'brittle'
 import { readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -18,7 +18,7 @@ import { foundNetwork, makeRelease, signRelease, wire } from '../tools/people.ts
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id), [1, 2])
 
-function carried(blocks: readonly Bytes[]): Carried {
+function coreSource(blocks: readonly Bytes[]): Carried {
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
   return { core: hasher.core(), blocks: () => each(blocks) }
@@ -29,7 +29,7 @@ async function* each(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {
 }
 
 const blocks = [noise(300, 1), noise(200, 2), noise(17, 3)]
-const small = carried(blocks)
+const small = coreSource(blocks)
 const papers = [wire(release), wire(network.first)]
 
 async function write(t: TestContext, cores: readonly Carried[] = [small]): Promise<string> {
@@ -42,8 +42,8 @@ async function read(file: string, own: Bytes | null = network.id): Promise<Bundl
   return await readBundle(disk, file, { network: own })
 }
 
-test('what is written is read again, sorted, each thing once', async (t) => {
-  const other = carried([noise(40, 9)])
+test('a bundle round-trips, sorted and deduplicated', async (t) => {
+  const other = coreSource([noise(40, 9)])
   const file = join(await t.tmp(), 'file.bundle')
   const twice = [...papers, ...papers]
   const cores = [small, other, small]
@@ -64,7 +64,7 @@ test('what is written is read again, sorted, each thing once', async (t) => {
   t.ok(before.equals(readFileSync(file)), 'the same content is the same file')
 })
 
-test('a file that was cut anywhere is refused, with a code', async (t) => {
+test('a file truncated at any offset is rejected with a code', async (t) => {
   const file = await write(t)
   const whole = readFileSync(file)
   const codes = new Map<string, number>()
@@ -74,16 +74,16 @@ test('a file that was cut anywhere is refused, with a code', async (t) => {
     codes.set(code, (codes.get(code) ?? 0) + 1)
   }
   t.alike([...codes.keys()].toSorted(), ['INCOMPLETE', 'NOT_CANONICAL'])
-  t.ok((codes.get('NOT_CANONICAL') ?? 0) <= bundleTag.byteLength, 'only what is no bundle at all')
+  t.ok((codes.get('NOT_CANONICAL') ?? 0) <= bundleTag.byteLength, 'only when cut inside the tag')
 })
 
-test('a file with any bit turned is refused, with a code', async (t) => {
+test('a bit flip in any byte is rejected with a code', async (t) => {
   const file = await write(t)
   const whole = readFileSync(file)
   for (let at = 0; at < whole.length; at += 1) {
-    const bent = Buffer.from(whole)
-    bent[at]! ^= 1 << (at % 8)
-    writeFileSync(file, bent)
+    const corrupt = Buffer.from(whole)
+    corrupt[at]! ^= 1 << (at % 8)
+    writeFileSync(file, corrupt)
     const code = await codeOf(read(file))
     if (code === null || code === 'INTERNAL') t.fail(`byte ${at}: ${code}`)
   }
@@ -91,7 +91,7 @@ test('a file with any bit turned is refused, with a code', async (t) => {
 })
 
 /** A file put together by hand, with the right hash at its end. */
-function byHand(parts: readonly Bytes[]): Bytes {
+function rawBundle(parts: readonly Bytes[]): Bytes {
   const body = Buffer.concat([bundleTag, ...parts])
   return Buffer.concat([body, hash([body])])
 }
@@ -101,26 +101,26 @@ const headOf = (count: number, cores = [small.core], id = network.id): Bytes =>
   frame(encodeBundleHead({ network: id, papers: count, cores }))
 const sorted = [wire(network.first), wire(release)]
 
-test('a file that says more than it has, or has more than it says, is refused', async (t) => {
+test('a file whose contents disagree with its header is rejected', async (t) => {
   const file = await write(t)
   const codeFor = async (...parts: readonly Bytes[]): Promise<string | null> => {
-    writeFileSync(file, byHand(parts))
+    writeFileSync(file, rawBundle(parts))
     return await codeOf(read(file))
   }
   const [one = noise(1), two = one] = sorted
   const all = blocks.map(frame)
   const [b0 = one, b1 = one, b2 = one] = all
   const good = [headOf(2), frame(one), frame(two), ...all]
-  t.is(await codeFor(...good), null, 'this is how it is made')
+  t.is(await codeFor(...good), null, 'valid file')
   t.is(await codeFor(...good, noise(1)), 'LENGTH_EXCEEDED', 'a byte behind the end')
-  t.is(await codeFor(headOf(2), frame(two), frame(one), ...all), 'NOT_CANONICAL', 'papers turned')
+  t.is(await codeFor(headOf(2), frame(two), frame(one), ...all), 'NOT_CANONICAL', 'unsorted')
   t.is(await codeFor(headOf(2), frame(one), frame(one), ...all), 'NOT_CANONICAL', 'one twice')
-  t.is(await codeFor(headOf(1), frame(one), b1, b0, b2), 'HASH_MISMATCH', 'blocks turned')
+  t.is(await codeFor(headOf(1), frame(one), b1, b0, b2), 'HASH_MISMATCH', 'swapped blocks')
   const ends = Buffer.concat([encodeFrameHead(517), ...blocks])
   t.is(await codeFor(headOf(1), frame(one), ends, noise(8)), 'LENGTH_EXCEEDED', 'blocks as one')
   const bomb = encodeFrameHead(0xffffffff)
   t.is(await codeFor(bomb), 'LENGTH_EXCEEDED', 'a head of four gigabytes')
-  t.is(await codeFor(headOf(1), bomb), 'LENGTH_EXCEEDED', 'a paper of four gigabytes')
+  t.is(await codeFor(headOf(1), bomb), 'LENGTH_EXCEEDED', 'a 4 GiB record')
   const huge = { ...small.core, bytes: Number.MAX_SAFE_INTEGER }
   t.is(await codeFor(headOf(1, [huge]), frame(one), ...all), 'INCOMPLETE', 'a core of petabytes')
   const long = [headOf(0), encodeFrameHead(coreBlockBytesMax + 1), noise(525)]
@@ -129,25 +129,25 @@ test('a file that says more than it has, or has more than it says, is refused', 
   t.is(await codeFor(...over), 'LENGTH_EXCEEDED', 'more than the core has left')
   const other = new Uint8Array(32).fill(9)
   t.is(await codeFor(headOf(1, [], other), frame(one)), 'WRONG_NETWORK')
-  writeFileSync(file, byHand(good).subarray(0, -32))
-  writeFileSync(file, Buffer.concat([byHand(good).subarray(0, -32), noise(32)]))
+  writeFileSync(file, rawBundle(good).subarray(0, -32))
+  writeFileSync(file, Buffer.concat([rawBundle(good).subarray(0, -32), noise(32)]))
   t.is(await codeOf(read(file)), 'HASH_MISMATCH', 'another hash')
   t.is(await codeOf(read(join(file, '..'))), 'USAGE', 'a folder is no file')
 })
 
-test('nothing has its name before all of it is there', async (t) => {
+test('a failed write leaves the existing file intact', async (t) => {
   const file = await write(t)
   const before = readFileSync(file)
-  const liar = { core: small.core, blocks: () => each([noise(300, 4), noise(200), noise(17)]) }
+  const mismatched = { core: small.core, blocks: () => each([noise(300, 4), noise(200), noise(17)]) }
   const parts = { network: network.id, papers }
-  t.is(await codeOf(writeBundle(disk, file, { ...parts, cores: [liar] })), 'HASH_MISMATCH')
+  t.is(await codeOf(writeBundle(disk, file, { ...parts, cores: [mismatched] })), 'HASH_MISMATCH')
   const signal = AbortSignal.abort(new Error('stopped'))
   await t.exception(async () => await writeBundle(disk, file, { ...parts, cores: [small], signal }))
   t.ok(before.equals(readFileSync(file)), 'the old file is as it was')
-  t.alike(readdirSync(join(file, '..')), ['file.bundle'], 'and nothing lies beside it')
+  t.alike(readdirSync(join(file, '..')), ['file.bundle'], 'no temporary file remains')
 })
 
-test('a large core passes through a window of memory', async (t) => {
+test('a large core is streamed in bounded memory', async (t) => {
   const count = 200
   const block = noise(MIB / 4, 5)
   async function* many(): AsyncGenerator<Bytes> {
@@ -158,21 +158,21 @@ test('a large core passes through a window of memory', async (t) => {
   }
   const hasher = new CoreHasher()
   for await (const one of many()) hasher.push(one)
-  let most = 0
-  const look = (): void => {
-    most = Math.max(most, process.memoryUsage().arrayBuffers)
+  let peak = 0
+  const sampleMemory = (): void => {
+    peak = Math.max(peak, process.memoryUsage().arrayBuffers)
   }
   const start = process.memoryUsage().arrayBuffers
   const file = join(await t.tmp(), 'large.bundle')
   const cores = [{ core: hasher.core(), blocks: many }]
-  await writeBundle(disk, file, { network: network.id, papers, cores, onBytes: look })
-  const bundle = await readBundle(disk, file, { network: network.id, onBytes: look })
+  await writeBundle(disk, file, { network: network.id, papers, cores, onBytes: sampleMemory })
+  const bundle = await readBundle(disk, file, { network: network.id, onBytes: sampleMemory })
   t.is(bundle.cores[0]?.core.blocks, count)
-  t.comment(`${Math.round((most - start) / MIB)} MiB for a core of ${count / 4} MiB`)
-  t.ok(most - start < 40 * MIB, 'less than the core')
+  t.comment(`${Math.round((peak - start) / MIB)} MiB for a core of ${count / 4} MiB`)
+  t.ok(peak - start < 40 * MIB, 'less than the core')
 })
 
-test('a reader that may end early leaves no error behind', async (t) => {
+test('a file truncated while being read gives INCOMPLETE', async (t) => {
   const file = await write(t)
   const bundle = await read(file)
   writeFileSync(file, readFileSync(file).subarray(0, 300))

@@ -1,10 +1,10 @@
 import type { Clock } from '../../lib/base/ports.ts'
 
 export interface DrivenClock extends Clock {
-  /** Lets time pass, and whatever waits for it happen. */
+  /** Advances time and fires due timers. */
   pass(ms: number): Promise<void>
-  /** Lets time pass until it is over. */
-  passUntilOver<T>(deed: Promise<T>): Promise<T>
+  /** Advances time until the promise settles. */
+  passUntilOver<T>(promise: Promise<T>): Promise<T>
 }
 
 interface Timer {
@@ -12,7 +12,7 @@ interface Timer {
   readonly fn: () => void
 }
 
-/** A clock that stands until the test lets it go on. */
+/** A clock that advances only when the test asks. */
 export function drivenClock(): DrivenClock {
   let nowMs = 1_000_000
   const timers = new Set<Timer>()
@@ -32,25 +32,25 @@ export function drivenClock(): DrivenClock {
         timers.delete(timer)
         nowMs = Math.max(nowMs, timer.atMs)
         timer.fn()
-        await turns()
+        await yieldToIo()
       }
       nowMs = untilMs
-      await turns()
+      await yieldToIo()
     },
-    async passUntilOver(deed) {
+    async passUntilOver(promise) {
       const state = { isOver: false }
       const over = (): void => {
         state.isOver = true
       }
-      deed.then(over, over)
+      promise.then(over, over)
       while (!state.isOver) await clock.pass(250)
-      return await deed
+      return await promise
     }
   }
   return clock
 }
 
 /** Streams and storage do not follow the clock: give them a moment of real time. */
-async function turns(): Promise<void> {
+async function yieldToIo(): Promise<void> {
   await new Promise<void>((resolve) => setTimeout(resolve, 2))
 }

@@ -1,3 +1,4 @@
+/** Replication of signer feeds and protection against forks. */
 import { cp } from 'node:fs/promises'
 import test from 'brittle'
 import type { Store } from '../../lib/feed/store.ts'
@@ -18,9 +19,9 @@ function collect(store: Store, useful = true): string[] {
 }
 
 test('statements of two signers arrive by their feeds, also those appended later', async (t) => {
-  const top = await t.tmp()
-  const [a, b] = [await openStore(t, `${top}/a`), await openStore(t, `${top}/b`)]
-  const reader = await openStore(t, `${top}/r`)
+  const root = await t.tmp()
+  const [a, b] = [await openStore(t, `${root}/a`), await openStore(t, `${root}/b`)]
+  const reader = await openStore(t, `${root}/r`)
   const texts = collect(reader.store)
   const keys = [feedKey(signer(1).key), feedKey(signer(2).key)]
   const own = await a.store.ownFeed(signer(1))
@@ -42,9 +43,9 @@ test('statements of two signers arrive by their feeds, also those appended later
 })
 
 test('feeds are read again at every start, without a peer', async (t) => {
-  const top = await t.tmp()
-  const a = await openStore(t, `${top}/a`)
-  const one = await openStore(t, `${top}/r`)
+  const root = await t.tmp()
+  const a = await openStore(t, `${root}/a`)
+  const one = await openStore(t, `${root}/r`)
   const own = await a.store.ownFeed(signer(1))
   for (const text of ['one', 'two', 'three']) await own.append(fromText(text))
   const texts = collect(one.store)
@@ -53,7 +54,7 @@ test('feeds are read again at every start, without a peer', async (t) => {
   await until(() => texts.length === 3)
   await wire.cut()
   await one.store.close()
-  const two = await openStore(t, `${top}/r`)
+  const two = await openStore(t, `${root}/r`)
   const again = collect(two.store)
   await two.store.openFeeds([own.key])
   await until(() => again.length === 3)
@@ -61,39 +62,39 @@ test('feeds are read again at every start, without a peer', async (t) => {
 })
 
 test('a store that is open elsewhere is LOCKED', async (t) => {
-  const top = await t.tmp()
-  await openStore(t, `${top}/a`)
-  t.is(await codeOf(openStore(t, `${top}/a`)), 'LOCKED')
+  const root = await t.tmp()
+  await openStore(t, `${root}/a`)
+  t.is(await codeOf(openStore(t, `${root}/a`)), 'LOCKED')
 })
 
-test('a cache that does not open is made anew, a signer store is not', async (t) => {
-  const top = await t.tmp()
-  const one = await openStore(t, `${top}/a`)
+test('a corrupt cache is recreated, but a corrupt signer store is not', async (t) => {
+  const root = await t.tmp()
+  const one = await openStore(t, `${root}/a`)
   await one.store.close()
-  await disk.writeDurable(`${top}/a/cores/db/CURRENT`, fromText('no such thing'))
-  t.is(await codeOf(openStore(t, `${top}/a`)), 'INTERNAL')
-  const two = await openStore(t, `${top}/a`, { cache: true })
+  await disk.writeDurable(`${root}/a/cores/db/CURRENT`, fromText('no such thing'))
+  t.is(await codeOf(openStore(t, `${root}/a`)), 'INTERNAL')
+  const two = await openStore(t, `${root}/a`, { cache: true })
   t.ok(two.log.some(({ event }) => event === 'store-reset'))
 })
 
-test('a copied store is STORE_MOVED, a copied cache is made anew and forks nothing', async (t) => {
-  const top = await t.tmp()
-  const one = await openStore(t, `${top}/a`)
+test('a copied store is STORE_MOVED; a copied cache is reset without forking', async (t) => {
+  const root = await t.tmp()
+  const one = await openStore(t, `${root}/a`)
   await (await one.store.ownFeed(signer(1))).append(fromText('one'))
   await one.store.close()
-  await cp(`${top}/a`, `${top}/b`, { recursive: true })
-  t.is(await codeOf(openStore(t, `${top}/b`)), 'STORE_MOVED')
-  const cache = await openStore(t, `${top}/b`, { cache: true })
+  await cp(`${root}/a`, `${root}/b`, { recursive: true })
+  t.is(await codeOf(openStore(t, `${root}/b`)), 'STORE_MOVED')
+  const cache = await openStore(t, `${root}/b`, { cache: true })
   t.ok(cache.log.some(({ event }) => event === 'store-reset'))
   const again = await cache.store.ownFeed(signer(1))
   t.is(await codeOf(again.append(fromText('fork'))), 'EQUIVOCATION', 'the marks are still there')
 })
 
 test('a restored store refuses to append until a peer gave back the rest', async (t) => {
-  const top = await t.tmp()
+  const root = await t.tmp()
   const pair = signer(1)
-  const a = await openStore(t, `${top}/a`)
-  const peer = await openStore(t, `${top}/p`)
+  const a = await openStore(t, `${root}/a`)
+  const peer = await openStore(t, `${root}/p`)
   const own = await a.store.ownFeed(pair)
   const texts = collect(peer.store)
   await peer.store.openFeeds([own.key])
@@ -102,9 +103,9 @@ test('a restored store refuses to append until a peer gave back the rest', async
   await until(() => texts.length === 3)
   await wire.cut()
   await a.store.close()
-  // A store lost or restored from before: the marks lie outside it and say how long it was.
-  await disk.remove(`${top}/a/cores`)
-  const again = await openStore(t, `${top}/a`)
+  // Simulate a lost store. The marks are kept outside it and record the feed length.
+  await disk.remove(`${root}/a/cores`)
+  const again = await openStore(t, `${root}/a`)
   const shorter = await again.store.ownFeed(pair)
   t.is(shorter.length, 0)
   t.is(await codeOf(shorter.append(fromText('fork'))), 'EQUIVOCATION')
@@ -117,9 +118,9 @@ test('a restored store refuses to append until a peer gave back the rest', async
 })
 
 test('a copied key without a mark sees what peers hold, and does not fork it', async (t) => {
-  const top = await t.tmp()
-  const a = await openStore(t, `${top}/a`)
-  const peer = await openStore(t, `${top}/p`)
+  const root = await t.tmp()
+  const a = await openStore(t, `${root}/a`)
+  const peer = await openStore(t, `${root}/p`)
   const own = await a.store.ownFeed(signer(1))
   const texts = collect(peer.store)
   await peer.store.openFeeds([own.key])
@@ -127,7 +128,7 @@ test('a copied key without a mark sees what peers hold, and does not fork it', a
   await own.append(fromText('one'))
   await until(() => texts.length === 1)
   await wire.cut()
-  const copy = await openStore(t, `${top}/copy`)
+  const copy = await openStore(t, `${root}/copy`)
   const twin = await copy.store.ownFeed(signer(1))
   link(t, copy, peer)
   await twin.settle({ peers: 1, withinMs: 5_000 })

@@ -11,8 +11,8 @@ import { realDice } from '../../lib/host/dice.ts'
 import { artifactOf, disk, noise, writeTree } from '../artifact/trees.ts'
 
 /**
- * Run in a mount namespace: `small` has 60 MiB, `large` has room. A node fetches, its disk fills up
- * under the storage itself, and the same store goes on once there is space. Prints one word a step.
+ * Runs in a mount namespace where `small` is a 60 MiB disk. Fills it during a fetch, frees it, and
+ * fetches again with the same store. Prints one result per step.
  */
 const [small = '', large = ''] = process.argv.slice(2)
 
@@ -24,23 +24,23 @@ const clock: Clock = {
   }
 }
 
-/** What the disk says of itself; the first look is let through, to come to the write that fails. */
-let lies = false
-const told = {
+/** Makes the free space check pass so that the write itself fails. */
+let fakesFreeSpace = false
+const nodeDisk = {
   ...disk,
-  freeBytes: async (path: string) => (lies ? 1_000 * MIB : await disk.freeBytes(path))
+  freeBytes: async (path: string) => (fakesFreeSpace ? 1_000 * MIB : await disk.freeBytes(path))
 }
 
-function say(word: string): void {
-  process.stdout.write(`${word}\n`)
+function print(line: string): void {
+  process.stdout.write(`${line}\n`)
 }
 
-async function step(deed: Promise<unknown>): Promise<void> {
+async function step(action: Promise<unknown>): Promise<void> {
   try {
-    await deed
-    say('done')
+    await action
+    print('done')
   } catch (error) {
-    say(isOtaError(error) ? error.code : String(error))
+    print(isOtaError(error) ? error.code : String(error))
   }
 }
 
@@ -69,9 +69,9 @@ async function artifactNumber(publisher: Store, n: number) {
 }
 
 const log = (event: string): void => {
-  if (event === 'HASH_MISMATCH' || event === 'store-opened-anew') say(event)
+  if (event === 'HASH_MISMATCH' || event === 'store-opened-anew') print(event)
 }
-const node = new Store(clock, realDice(), log, { disk: told, folder: `${small}/node`, cache: true })
+const node = new Store(clock, realDice(), log, { disk: nodeDisk, folder: `${small}/node`, cache: true })
 const publisher = new Store(clock, realDice(), log, { disk, folder: `${large}/publisher` })
 await Promise.all([node.ready(), publisher.ready()])
 const [one, two] = pair()
@@ -82,12 +82,12 @@ const b = await artifactNumber(publisher, 2)
 await step(node.fetchTree(a, { into: `${large}/a` }))
 const free = await disk.freeBytes(small)
 await writeFile(`${small}/fill`, new Uint8Array(free - 3 * MIB))
-lies = true
+fakesFreeSpace = true
 await step(node.fetchTree(b, { into: `${large}/b` }))
-lies = false
+fakesFreeSpace = false
 await step(node.fetchTree(b, { into: `${large}/b` }))
 await disk.remove(`${small}/fill`)
 await step(node.fetchTree(b, { into: `${large}/b` }))
 await step(verifyTree(disk, `${large}/b`, b))
-say(String(await node.hasWhole(b.tree)))
+print(String(await node.hasWhole(b.tree)))
 process.exit(0)

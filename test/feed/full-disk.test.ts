@@ -1,3 +1,4 @@
+/** Runs the store on a real file system that fills up. */
 import { execFile } from 'node:child_process'
 import { fileURLToPath } from 'node:url'
 import { promisify } from 'node:util'
@@ -17,7 +18,7 @@ async function canMount(): Promise<boolean> {
   }
 }
 
-test('a store that met a full disk goes on once there is space, unrestarted', async (t) => {
+test('a store recovers from a full disk without a restart', async (t) => {
   if (!(await canMount())) {
     skipTest(t, 'no mount namespace can be made here')
     return

@@ -1,5 +1,4 @@
-// Mirrors that lie, send too much, stall, end early or point elsewhere: each is dropped by its
-// name, and nothing of it is taken.
+// Mirrors that corrupt, oversend, stall, truncate or redirect are dropped and their data ignored.
 import test from 'brittle'
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -25,7 +24,7 @@ import {
   type Answer
 } from './web.ts'
 
-const nobody = {
+const idleConsumer = {
   wants: () => [],
   take: async () => true,
   lacks: () => false,
@@ -33,20 +32,20 @@ const nobody = {
   hasPeers: () => true
 }
 
-interface Bad {
+interface FaultCase {
   readonly name: string
   readonly code: string
-  readonly answer: (folder: string, one: Release) => Answer
+  readonly answer: (folder: string, built: Release) => Answer
 }
 
-const spoil = (change: (bytes: Buffer, table: number) => Buffer) => {
-  return (folder: string, one: Release): Answer => {
+const corrupting = (change: (bytes: Buffer, table: number) => Buffer) => {
+  return (folder: string, built: Release): Answer => {
     const right = files(folder)
     return async (request, response) => {
       const path = join(folder, (request.url ?? '').replace('/files/', ''))
-      if (!path.endsWith(toName(one.artifact.tree.key))) return await right(request, response)
+      if (!path.endsWith(toName(built.artifact.tree.key))) return await right(request, response)
       const bytes = await readFile(path)
-      const other = change(Buffer.from(bytes), coreTableBytes(one.artifact.tree.blocks))
+      const other = change(Buffer.from(bytes), coreTableBytes(built.artifact.tree.blocks))
       const copy = join(folder, 'spoilt')
       await writeFile(copy, other)
       request.url = '/files/spoilt'
@@ -55,11 +54,11 @@ const spoil = (change: (bytes: Buffer, table: number) => Buffer) => {
   }
 }
 
-const bad: readonly Bad[] = [
+const faultCases: readonly FaultCase[] = [
   {
-    name: 'a block of other bytes',
+    name: 'a corrupt block',
     code: 'HASH_MISMATCH',
-    answer: spoil((bytes, table) => {
+    answer: corrupting((bytes, table) => {
       bytes[table + 10]! ^= 1
       return bytes
     })
@@ -67,7 +66,7 @@ const bad: readonly Bad[] = [
   {
     name: 'the table of another core',
     code: 'HASH_MISMATCH',
-    answer: spoil((bytes) => {
+    answer: corrupting((bytes) => {
       bytes[20]! ^= 1
       return bytes
     })
@@ -75,7 +74,7 @@ const bad: readonly Bad[] = [
   {
     name: 'sizes that are not those of the core',
     code: 'LENGTH_EXCEEDED',
-    answer: spoil((bytes) => {
+    answer: corrupting((bytes) => {
       bytes.writeUInt32LE(0xffffffff, 0)
       return bytes
     })
@@ -83,7 +82,7 @@ const bad: readonly Bad[] = [
   {
     name: 'a file that ends early',
     code: 'INCOMPLETE',
-    answer: spoil((bytes, table) => bytes.subarray(0, table + 10))
+    answer: corrupting((bytes, table) => bytes.subarray(0, table + 10))
   },
   {
     name: 'a redirect elsewhere',
@@ -93,7 +92,7 @@ const bad: readonly Bad[] = [
     }
   },
   {
-    name: 'an error of its own',
+    name: 'a server error',
     code: 'NO_PEERS',
     answer: () => async (_, response) => {
       response.writeHead(503).end()
@@ -108,30 +107,30 @@ const bad: readonly Bad[] = [
   }
 ]
 
-test('a mirror that lies is dropped with its name, and the next one is asked', async (t) => {
-  const one = await release(await t.tmp(), spec(1, 100_000))
-  const tries = bad.map(async ({ name, code, answer }) => {
-    const folder = await mirrorOf(t, [one])
-    const wrong = await serve(t, answer(folder, one))
+test('a faulty mirror is dropped and logged, and the next one is used', async (t) => {
+  const built = await release(await t.tmp(), spec(1, 100_000))
+  const tries = faultCases.map(async ({ name, code, answer }) => {
+    const folder = await mirrorOf(t, [built])
+    const wrong = await serve(t, answer(folder, built))
     const right = await serve(t, files(folder))
     const alarms: PeerAlarm[] = []
     const alone = await impatient(t, 3_000, [wrong.url])
     const onAlarm = (alarm: PeerAlarm): void => {
       alarms.push(alarm)
     }
-    await t.exception(async () => await fetchInto(t, alone, one, { onAlarm }), name)
+    await t.exception(async () => await fetchInto(t, alone, built, { onAlarm }), name)
     t.is(alone.mirrors.views()[0]?.dropped?.code, code, name)
     const dropped = alone.said.find(({ event }) => event === 'mirror-dropped')
     t.is(dropped?.facts?.['mirror'], wrong.url)
     t.is(alarms.length, code === 'HASH_MISMATCH' ? 1 : 0)
-    await fetchInto(t, await client(t, wrong.url, right.url), one)
+    await fetchInto(t, await client(t, wrong.url, right.url), built)
   })
   await Promise.all(tries)
 })
 
 test('a mirror that sends more than it should is read no further', async (t) => {
-  const one = await release(await t.tmp(), spec(1, 100_000))
-  const folder = await mirrorOf(t, [one])
+  const built = await release(await t.tmp(), spec(1, 100_000))
+  const folder = await mirrorOf(t, [built])
   const right = files(folder)
   const web = await serve(t, async (request, response) => {
     if (request.url !== '/files/index') return await right(request, response)
@@ -143,13 +142,13 @@ test('a mirror that sends more than it should is read no further', async (t) => 
     flood()
   })
   const node = await client(t, web.url)
-  node.mirrors.follow(nobody)
+  node.mirrors.follow(idleConsumer)
   await until(() => node.mirrors.views()[0]?.dropped !== null)
   t.is(node.mirrors.views()[0]?.dropped?.code, 'LENGTH_EXCEEDED')
   t.ok(web.sent < 4_000_000, `${web.sent} bytes were sent`)
 })
 
-test('a mirror that stalls is left, before its answer and within it', async (t) => {
+test('a mirror that stalls before or during its response times out', async (t) => {
   const silent = await serve(t, async () => await Promise.resolve())
   const slow = await serve(t, async (_, response) => {
     response.writeHead(200)
@@ -162,7 +161,7 @@ test('a mirror that stalls is left, before its answer and within it', async (t) 
   const ports = { clock, dice: realDice(), disk, log: () => undefined }
   const mirrors = new Mirrors(ports, { urls: [silent.url, slow.url], network })
   await mirrors.ready()
-  mirrors.follow(nobody)
+  mirrors.follow(idleConsumer)
   await until(() => mirrors.views().every(({ dropped }) => dropped !== null))
   t.alike(
     mirrors.views().map(({ dropped }) => dropped?.code),
@@ -171,7 +170,7 @@ test('a mirror that stalls is left, before its answer and within it', async (t) 
   await mirrors.close()
 })
 
-test('an address that is none is refused, and closing ends what is under way', async (t) => {
+test('invalid URLs are rejected, and closing cancels open requests', async (t) => {
   const silent = await serve(t, async () => await Promise.resolve())
   const ports = { clock: realClock(), dice: realDice(), disk, log: () => undefined }
   for (const url of ['mirror', 'ftp://host/x', 'https://host/x?y', './folder', '']) {
@@ -179,10 +178,10 @@ test('an address that is none is refused, and closing ends what is under way', a
   }
   const mirrors = new Mirrors(ports, { urls: [silent.url], network })
   await mirrors.ready()
-  mirrors.follow(nobody)
+  mirrors.follow(idleConsumer)
   await until(() => silent.requests > 0)
   await mirrors.close()
-  t.is(mirrors.views()[0]?.dropped, null, 'nobody is blamed for that')
+  t.is(mirrors.views()[0]?.dropped, null, 'the mirror is not dropped')
 })
 
 test('a mirror of another network, or of made-up statements, is dropped', async (t) => {
@@ -195,20 +194,20 @@ test('a mirror of another network, or of made-up statements, is dropped', async 
   const other = { ...parts, network: new Uint8Array(32).fill(6), statements: [] }
   await writeMirror(disk, foreign, other)
   const seen: Uint8Array[] = []
-  const taker = {
-    ...nobody,
-    wants: (ids: readonly { readonly id: Uint8Array }[]) => ids.map((one) => one.id),
+  const consumer = {
+    ...idleConsumer,
+    wants: (ids: readonly { readonly id: Uint8Array }[]) => ids.map((built) => built.id),
     take: async (bytes: Uint8Array) => {
       seen.push(bytes)
       return await Promise.resolve(false)
     }
   }
   const node = await client(t, folder, foreign, join(folder, 'nowhere'))
-  node.mirrors.follow(taker)
+  node.mirrors.follow(consumer)
   await until(() => node.mirrors.views().every(({ dropped }) => dropped !== null))
   t.alike(
     node.mirrors.views().map(({ dropped }) => dropped?.code),
     ['HASH_MISMATCH', 'WRONG_NETWORK', 'NO_PEERS']
   )
-  t.is(seen.length, 1, 'it was judged once')
+  t.is(seen.length, 1, 'validated once')
 })

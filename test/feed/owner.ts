@@ -4,7 +4,7 @@ import Hypercore from 'hypercore'
 import { MIB } from '../../lib/base/units.ts'
 import { signer } from './stores.ts'
 
-/** A feed owner who keeps no rules: hypercore itself, in a store of its own. */
+/** A raw hypercore writer that bypasses the store's checks. */
 export interface Rogue {
   readonly core: Hypercore
   readonly store: { replicate(stream: object): void }

@@ -1,3 +1,4 @@
+/** Detection of signer feeds that have gone silent. */
 import test from 'brittle'
 import { feedKey } from '../../lib/feed/cores.ts'
 import type { FeedAlarm } from '../../lib/feed/reader.ts'
@@ -13,20 +14,20 @@ import { link, openStore, signer, until } from './stores.ts'
 
 const quiet = { elapsedMs: 30 * SECOND, hasPeers: true, isHeard: false }
 
-function after(looks: number, look: typeof quiet, from: Pulse = alive): Pulse {
-  let pulse = from
-  for (let count = 0; count < looks; count++) pulse = beat(pulse, look)
-  return pulse
+function after(polls: number, poll: typeof quiet, from: Pulse = alive): Pulse {
+  let liveness = from
+  for (let count = 0; count < polls; count++) liveness = beat(liveness, poll)
+  return liveness
 }
 
 test('S35 a feed is dead after seven days of silence among peers, not before', (t) => {
-  const looks = (7 * DAY) / quiet.elapsedMs
-  t.is(after(looks - 1, quiet).isDead, false)
-  t.alike(after(looks, quiet), { silentMs: 7 * DAY, isDead: true })
-  t.alike(after(2 * looks, quiet).silentMs, 7 * DAY, 'it counts no further')
+  const polls = (7 * DAY) / quiet.elapsedMs
+  t.is(after(polls - 1, quiet).isDead, false)
+  t.alike(after(polls, quiet), { silentMs: 7 * DAY, isDead: true })
+  t.alike(after(2 * polls, quiet).silentMs, 7 * DAY, 'it counts no further')
 })
 
-test('S35 silence without peers, or while the machine slept, is no silence of the feed', (t) => {
+test('S35 time without peers or in suspend does not count as silence', (t) => {
   t.alike(after(100_000, { ...quiet, hasPeers: false }), alive)
   t.alike(beat(alive, { ...quiet, elapsedMs: 30 * DAY }), { silentMs: MINUTE, isDead: false })
 })
@@ -40,7 +41,7 @@ test('S35 one sign of life makes a dead feed live again', (t) => {
 test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', async (t) => {
   const top = await t.tmp()
   const clock = new DrivenClock()
-  // Notes and proofs lie here, over restarts; cores lie in the folder.
+  // This disk keeps notes and proofs across restarts; cores are in the real folder.
   const disk = new MemoryDisk()
   const [deadKey, pair] = [feedKey(signer(1).key), signer(2)]
   const live = await openStore(t, `${top}/live`)
@@ -64,7 +65,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
 
   const first = await start()
   await clock.drive(8 * DAY)
-  t.is(first.isDead(deadKey), false, 'alone it says nothing')
+  t.is(first.isDead(deadKey), false, 'not dead without peers')
   const wire = link(t, live, first)
   await until(() => first.texts.length === 1)
   await clock.drive(6 * DAY)
@@ -84,7 +85,7 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   await own.append(fromText('still'))
   await until(() => second.texts.length === 2)
   await clock.drive(HOUR)
-  t.is(second.alarms.length, 1, 'it is said once')
+  t.is(second.alarms.length, 1, 'the alarm is raised once')
   await second.store.close()
 
   const third = await start()
@@ -92,9 +93,9 @@ test('S35 FEED_DEAD names the dead feed over restarts; the live one goes on', as
   await until(() => third.alarms.length === 1)
   t.is(third.alarms[0]?.code, 'FEED_DEAD', 'and once after each start')
 
-  const risen = await openStore(t, `${top}/risen`)
-  await (await risen.store.ownFeed(signer(1))).append(fromText('back'))
-  link(t, risen, third)
+  const revived = await openStore(t, `${top}/risen`)
+  await (await revived.store.ownFeed(signer(1))).append(fromText('back'))
+  link(t, revived, third)
   await until(() => third.texts.includes('back'))
   await clock.drive(MINUTE)
   await until(() => third.events.includes('feed-back'))

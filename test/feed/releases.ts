@@ -1,3 +1,4 @@
+/** Builds and publishes test releases. */
 import { packTree, type Pack } from '../../lib/artifact/pack.ts'
 import { packPatches } from '../../lib/artifact/patch/core.ts'
 import type { Bytes } from '../../lib/base/bytes.ts'
@@ -5,7 +6,7 @@ import type { Artifact } from '../../lib/records/authority/release.ts'
 import { artifactOf, disk, prose, writeTree, type Spec } from '../artifact/trees.ts'
 import type { TestStore } from './stores.ts'
 
-/** One release as its publisher has it: the folder, what was packed, what was signed. */
+/** A release on the publisher's side: source folder, packed cores and artifact. */
 export interface Release {
   readonly folder: string
   readonly pack: Pack
@@ -13,7 +14,7 @@ export interface Release {
   readonly artifact: Artifact
 }
 
-/** The program of a version: text of which each version spoils other bytes. */
+/** Program contents that differ by a few scattered bytes per version. */
 function program(version: number, size = 400_000): Bytes {
   const text = prose(size, 17)
   for (let v = 1; v <= version; v += 1) {
@@ -33,29 +34,29 @@ export function spec(version: number, size?: number): Spec {
 
 /** Packs a tree and patches to it from earlier releases. */
 export async function release(
-  top: string,
+  root: string,
   files: Spec,
   bases: readonly Release[] = []
 ): Promise<Release> {
-  names += 1
-  const folder = await writeTree(`${top}/release-${names}`, files)
+  releaseCount += 1
+  const folder = await writeTree(`${root}/release-${releaseCount}`, files)
   const pack = await packTree(disk, folder, 'linux-x64')
   const patches = await packPatches(disk, {
     to: { folder, pack, platform: 'linux-x64' },
-    bases: bases.map((one) => ({ folder: one.folder, manifest: one.pack.manifest })),
-    scratch: `${top}/proofs-${names}`
+    bases: bases.map((built) => ({ folder: built.folder, manifest: built.pack.manifest })),
+    scratch: `${root}/proofs-${releaseCount}`
   })
   return { folder, pack, patches, artifact: { ...artifactOf(pack), patch: patches?.core ?? null } }
 }
 
-let names = 0
+let releaseCount = 0
 
-/** Everything of a release into a store. */
-export async function publish({ store }: TestStore, one: Release): Promise<void> {
-  await store.buildTreeCore(one.pack)
-  if (one.patches !== null) await store.buildPatchCore(one.patches)
+/** Writes a release's tree and patch cores to a store. */
+export async function publish({ store }: TestStore, built: Release): Promise<void> {
+  await store.buildTreeCore(built.pack)
+  if (built.patches !== null) await store.buildPatchCore(built.patches)
 }
 
-export function baseOf(one: Release) {
-  return { folder: one.folder, treeDigest: one.artifact.treeDigest }
+export function baseOf(built: Release) {
+  return { folder: built.folder, treeDigest: built.artifact.treeDigest }
 }

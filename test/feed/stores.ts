@@ -1,3 +1,4 @@
+/** Opens real stores and connects them in memory. */
 import { Transform } from 'node:stream'
 import type { TestContext } from 'brittle'
 import Hypercore from 'hypercore'
@@ -51,7 +52,7 @@ export async function openStore(
   return { store, log, folder }
 }
 
-/** What two ends of a connection share with hypercore's own stream. */
+/** The part of hypercore's protocol stream used here. */
 interface Stream {
   pipe(other: Stream): Stream
   destroy(): void
@@ -63,21 +64,21 @@ interface Stream {
 }
 
 export interface Link {
-  /** Bytes that went each way. */
+  /** Total bytes in both directions. */
   readonly bytes: { value: number }
   isOpen(): boolean
-  /** All bytes that may pass have passed. */
+  /** Whether the byte limit has been reached. */
   isFull(): boolean
   cut(): Promise<void>
 }
 
-/** Whatever takes connections. */
+/** An endpoint that can replicate. */
 export interface End {
   readonly store: { replicate(stream: object, peer?: { readonly isBehind: boolean }): void }
 }
 
 /** Lets `bytesMax` bytes through, then none. */
-function gate(bytesMax: number): { readonly stream: Transform; isFull(): boolean } {
+function byteLimiter(bytesMax: number): { readonly stream: Transform; isFull(): boolean } {
   let left = bytesMax
   const stream = new Transform({
     transform(part: Uint8Array, _encoding, done) {
@@ -89,8 +90,8 @@ function gate(bytesMax: number): { readonly stream: Transform; isFull(): boolean
 }
 
 /**
- * Connects two stores by a Noise pair piped in memory; `bytesMax` go from `a` to `b`, which runs an
- * old release if it `isBehind`.
+ * Connects two stores over an in-memory Noise stream. At most `bytesMax` bytes flow from `a` to
+ * `b`; `isBehind` marks `b` as running an old release.
  */
 export function link(
   t: TestContext,
@@ -98,11 +99,11 @@ export function link(
   b: End,
   { bytesMax = Infinity, isBehind = false } = {}
 ): Link {
-  const one = Hypercore.createProtocolStream(true) as Stream
-  const two = Hypercore.createProtocolStream(false) as Stream
+  const initiator = Hypercore.createProtocolStream(true) as Stream
+  const responder = Hypercore.createProtocolStream(false) as Stream
   const bytes = { value: 0 }
   let open = true
-  const closed = [one, two].map(
+  const closed = [initiator, responder].map(
     async (stream) =>
       await new Promise<void>((resolve) => {
         stream.on('error', noop)
@@ -116,15 +117,15 @@ export function link(
         })
       })
   )
-  const bound = gate(bytesMax)
-  if (bytesMax === Infinity) one.pipe(two)
-  else one.pipe(bound.stream as unknown as Stream).pipe(two)
-  two.pipe(one)
-  a.store.replicate(one, { isBehind })
-  b.store.replicate(two)
+  const bound = byteLimiter(bytesMax)
+  if (bytesMax === Infinity) initiator.pipe(responder)
+  else initiator.pipe(bound.stream as unknown as Stream).pipe(responder)
+  responder.pipe(initiator)
+  a.store.replicate(initiator, { isBehind })
+  b.store.replicate(responder)
   const cut = async (): Promise<void> => {
-    one.destroy()
-    two.destroy()
+    initiator.destroy()
+    responder.destroy()
     bound.stream.destroy()
     await Promise.all(closed)
   }
@@ -132,10 +133,10 @@ export function link(
   return { bytes, isOpen: () => open, isFull: () => bound.isFull(), cut }
 }
 
-/** Waits until it holds; the test's own time limit is the end of it. */
-export async function until(holds: () => boolean | Promise<boolean>): Promise<void> {
-  while (!(await holds())) {
-    // A timer of its own: those of the clock do not keep a process alive.
+/** Polls until the condition is true, bounded only by the test's timeout. */
+export async function until(condition: () => boolean | Promise<boolean>): Promise<void> {
+  while (!(await condition())) {
+    // Use setTimeout because the clock's timers do not keep the process alive.
     await new Promise<void>((resolve) => setTimeout(resolve, 20))
   }
 }

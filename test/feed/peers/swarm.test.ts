@@ -1,3 +1,4 @@
+/** Downloads in a swarm of real stores. */
 import test from 'brittle'
 import { packTree } from '../../../lib/artifact/pack.ts'
 import { verifyTree } from '../../../lib/artifact/verify.ts'
@@ -7,13 +8,13 @@ import type { Progress } from '../../../lib/feed/progress.ts'
 import { artifactOf, disk, noise, writeTree } from '../../artifact/trees.ts'
 import { link, openStore, type Link, type TestStore } from '../stores.ts'
 
-/** Five stores and more in one process, on a machine that does other things too. */
+/** Allows for many stores in one process on a busy machine. */
 const timeout = 150_000
 
 const sum = (wires: readonly Link[]): number =>
   wires.reduce((all, { bytes }) => all + bytes.value, 0)
 
-test('many who fetch at once trade: a seed does not send each copy', { timeout }, async (t) => {
+test('concurrent downloaders share blocks and offload the seed', { timeout }, async (t) => {
   const top = await t.tmp()
   const pack = await packTree(disk, await writeTree(`${top}/from`, { app: noise(6 * MIB, 5) }))
   const artifact = artifactOf(pack)
@@ -41,7 +42,7 @@ test('many who fetch at once trade: a seed does not send each copy', { timeout }
   t.ok(seeds < 3.8, 'some came from others who were fetching')
 })
 
-test('of many peers at most eight are asked', { timeout }, async (t) => {
+test('a download uses at most eight peers', { timeout }, async (t) => {
   const top = await t.tmp()
   const pack = await packTree(disk, await writeTree(`${top}/from`, { app: noise(5 * MIB, 6) }))
   const node = await openStore(t, `${top}/n`)
@@ -51,10 +52,10 @@ test('of many peers at most eight are asked', { timeout }, async (t) => {
     link(t, seed, node)
   }
   const seen: Progress[] = []
-  const options = { into: `${top}/into`, onProgress: (one: Progress) => seen.push(one) }
+  const options = { into: `${top}/into`, onProgress: (progress: Progress) => seen.push(progress) }
   await node.store.fetchTree(artifactOf(pack), options)
   await verifyTree(disk, `${top}/into`, artifactOf(pack))
-  const most = Math.max(...seen.map(({ peers }) => peers))
-  t.ok(most <= fetchPeersMax, `${most} peers at work`)
-  t.ok(most >= 2)
+  const max = Math.max(...seen.map(({ peers }) => peers))
+  t.ok(max <= fetchPeersMax, `${max} peers at work`)
+  t.ok(max >= 2)
 })
