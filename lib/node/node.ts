@@ -83,8 +83,7 @@ export class Node extends Life {
     const eras = this.#eras
     const alarms = this.#alarms
     const saveEvidence = async () => await this.#evidence?.write()
-    const deps = { ports, parts, options, queue, hands: executor, teller: events, outlook: alarms, operator, eras }
-    this.#controller = new Mind({ ...deps, nowMs, keep: saveEvidence })
+    this.#controller = new Mind({ ports, parts, options, queue, hands: executor, teller: events, outlook: alarms, operator, eras, nowMs, keep: saveEvidence })
   }
 
   /** Recovers and starts the app, without using the network. */

@@ -147,7 +147,8 @@ function withDowntimeBlock(
 ): readonly ConditionView[] {
   const [expected, limit] = [pauseMs, maxPauseMs ?? 0].map((ms) => `${(ms / SECOND).toFixed(1)} s`)
   const text =
-    `expected downtime of ${expected} exceeds the limit of ${limit}: `
+    `expected downtime of ${expected} exceeds the limit of ${limit}: ` +
+    'it waits for a maintenance window or `ota-node apply`'
   return conditions.map((item) => (item.id === 'window' ? { id: item.id, ok: false, text } : item))
 }
 
@@ -163,7 +164,7 @@ function runningText(label: string, conditions: readonly ConditionView[]): strin
   const unmet = conditions.find(({ id, ok }) => id === 'signatures' && ok === false)
   return unmet === undefined
     ? label
-    : `${label}, which stays installed; reinstalling needs more signatures: ${unmet.text}`
+    : `${label}, which stays; reinstalling needs more signatures: ${unmet.text}`
 }
 
 /** Null while a drawer's value is missing and the order is undetermined. */

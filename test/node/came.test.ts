@@ -62,7 +62,7 @@ test('several upgrades lie ready ahead, and a missing one is a clear stop', asyn
   t.is(it.node.runs(), nameOf(three), 'what runs goes on')
   const why = await it.node.why(nameOf(four))
   t.is(why.first, 'ready')
-  t.ok(/^waiting: nobody who can be reached has its bytes: asked \d+ times/.test(why.sentence))
+  t.ok(/^waiting: no reachable peer has the release: tried \d+ times/.test(why.sentence))
   it.store.whileFetching = () => Promise.resolve()
   await it.node.cameByFile([nameOf(four)])
   await it.run(HOUR)

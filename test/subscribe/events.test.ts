@@ -80,7 +80,7 @@ test('a promise settles with the next event of its kind, or rejects at the end',
   events.emit({ tag: 'halted', release: release(2), undo: false, back: null })
   events.emit(admitted(3))
   t.is((await next).release.seq, 3, 'from now on')
-  const told = t.exception(other, /closed before any "fetched"/)
+  const told = t.exception(other, /closed before a "fetched"/)
   events.end()
   await told
   await t.exception(events.once('turn'), /closed before/)
