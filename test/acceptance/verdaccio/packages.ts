@@ -1,3 +1,4 @@
+/** Builds release folders from Verdaccio versions on npm. */
 import { execFile } from 'node:child_process'
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -5,19 +6,19 @@ import { promisify } from 'node:util'
 import type { Shipped } from '../../demo/releases.ts'
 import { prune } from '../prune.ts'
 
-/** What the packager of Verdaccio adds to it: a start, a check, a migration. */
-const added = join(process.cwd(), 'fixtures', 'acceptance', 'verdaccio')
+/** Start, check and migration scripts added to each release. */
+const scriptsDir = join(process.cwd(), 'fixtures', 'acceptance', 'verdaccio')
 
-/** A version of Verdaccio in the registry, and the form in which it keeps its secret. */
+/** A Verdaccio version and its state schema. */
 export interface Version {
   readonly version: string
   readonly schema: 1 | 2
 }
 
-/** How a version is tried before it takes over: beside the one that runs, or not at all. */
-type Rehearsal = 'shadow' | 'none'
+/** Whether a release gets a shadow run before it takes over. */
+type ShadowMode = 'shadow' | 'none'
 
-/** The last of these asks for a later Node than 20, and ends at once where there is none. */
+/** The last version exits immediately on Node 20. */
 export const versions: readonly Version[] = [
   { version: '5.0.4', schema: 1 },
   { version: '6.5.0', schema: 2 },
@@ -26,12 +27,12 @@ export const versions: readonly Version[] = [
 
 const run = promisify(execFile)
 
-/** Says why the registry cannot be asked; null if it can. */
+/** Returns why the npm registry is unavailable, or null if it is reachable. */
 export async function whyNoRegistry(): Promise<string | null> {
   const [{ version } = { version: '' }] = versions
-  const patience = ['--fetch-retries=0', '--fetch-timeout=15000']
+  const limits = ['--fetch-retries=0', '--fetch-timeout=15000']
   try {
-    await run('npm', ['view', `verdaccio@${version}`, 'version', ...patience], { timeout: 30_000 })
+    await run('npm', ['view', `verdaccio@${version}`, 'version', ...limits], { timeout: 30_000 })
     return null
   } catch (error) {
     const { stderr = '', message } = error as Error & { readonly stderr?: string }
@@ -39,13 +40,13 @@ export async function whyNoRegistry(): Promise<string | null> {
   }
 }
 
-/** Installs one version below `root`, as a tree that can be shipped. */
+/** Installs a version as a release folder under `root`. */
 export async function layVersion(root: string, { version, schema }: Version): Promise<Shipped> {
   const folder = join(root, version)
   await mkdir(folder, { recursive: true })
-  // one of the versions asks for a tag of node-fetch that not every mirror of the registry keeps
-  const about = { name: 'verdaccio-shipped', private: true, overrides: { 'node-fetch': '2' } }
-  await writeFile(join(folder, 'package.json'), JSON.stringify(about))
+  // One version depends on a node-fetch tag that some mirrors lack.
+  const manifest = { name: 'verdaccio-shipped', private: true, overrides: { 'node-fetch': '2' } }
+  await writeFile(join(folder, 'package.json'), JSON.stringify(manifest))
   const quiet = ['--no-audit', '--no-fund', '--ignore-scripts', '--no-bin-links']
   const only = ['--omit=dev', '--omit=optional', '--engine-strict=false']
   await run('npm', ['install', `verdaccio@${version}`, ...quiet, ...only], {
@@ -53,7 +54,7 @@ export async function layVersion(root: string, { version, schema }: Version): Pr
     timeout: 300_000
   })
   await prune(join(folder, 'node_modules'))
-  await cp(added, folder, { recursive: true })
+  await cp(scriptsDir, folder, { recursive: true })
   await writeFile(
     join(folder, 'ota.json'),
     JSON.stringify(makeOtaJson(version, schema, 'shadow'), null, 2)
@@ -61,16 +62,16 @@ export async function layVersion(root: string, { version, schema }: Version): Pr
   return { label: version, folder }
 }
 
-/** The same program, released again by people who want no rehearsal: it has to be taken back. */
+/** Copies a release with the shadow run disabled, to exercise rollback. */
 export async function layUnseen({ label, folder }: Shipped): Promise<Shipped> {
-  const unseen = `${folder}-unseen`
-  await cp(folder, unseen, { recursive: true })
+  const copy = `${folder}-unseen`
+  await cp(folder, copy, { recursive: true })
   const otaJson = makeOtaJson(label, 2, 'none')
-  await writeFile(join(unseen, 'ota.json'), JSON.stringify(otaJson, null, 2))
-  return { label: `${label}+unseen`, folder: unseen }
+  await writeFile(join(copy, 'ota.json'), JSON.stringify(otaJson, null, 2))
+  return { label: `${label}+unseen`, folder: copy }
 }
 
-function makeOtaJson(version: string, schema: 1 | 2, rehearsal: Rehearsal): object {
+function makeOtaJson(version: string, schema: 1 | 2, shadowMode: ShadowMode): object {
   const kinds = { packages: { is: 'durable' }, people: { is: 'durable' } }
   return {
     ota: 1,
@@ -84,7 +85,7 @@ function makeOtaJson(version: string, schema: 1 | 2, rehearsal: Rehearsal): obje
     state: { class: 'snapshot', schema, ...(schema === 2 && { from: [1] }), kinds },
     ...(schema === 2 && { migrate: { run: ['node', 'migrate.cjs'], timeout: 60 } }),
     check: { run: ['node', 'check.cjs', String(schema)], timeout: 30 },
-    shadow: { policy: rehearsal === 'shadow' ? 'prefer' : 'off', window: 2 },
+    shadow: { policy: shadowMode === 'shadow' ? 'prefer' : 'off', window: 2 },
     network: { policy: 'off' }
   }
 }

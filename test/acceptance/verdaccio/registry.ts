@@ -1,6 +1,6 @@
 import { createHash } from 'node:crypto'
 
-/** What people do with a Verdaccio: make an account, publish, look whether it is still there. */
+/** A minimal npm registry client for the Verdaccio under test. */
 export class Registry {
   readonly #base: string
   readonly #password = 'correct horse battery staple'
@@ -9,17 +9,17 @@ export class Registry {
     this.#base = `http://127.0.0.1:${port}`
   }
 
-  /** Makes the account of a person, or proves who that is, and gives a token. */
-  async login(name: string, how: 'new' | 'known'): Promise<string> {
-    const proof = Buffer.from(`${name}:${this.#password}`).toString('base64')
+  /** Registers or authenticates a user and returns a token. */
+  async login(name: string, account: 'new' | 'known'): Promise<string> {
+    const credentials = Buffer.from(`${name}:${this.#password}`).toString('base64')
     const body = { name, password: this.#password, type: 'user', roles: [] }
     const text = await this.#put(`/-/user/org.couchdb.user:${name}`, body, {
-      ...(how === 'known' && { authorization: `Basic ${proof}` })
+      ...(account === 'known' && { authorization: `Basic ${credentials}` })
     })
     return (JSON.parse(text) as { readonly token: string }).token
   }
 
-  /** Publishes version 1.0.0 of a package whose archive says its name. */
+  /** Publishes version 1.0.0 with an archive that contains the package name. */
   async publish(name: string, token: string): Promise<void> {
     const version = '1.0.0'
     const file = `${name}-${version}.tgz`
@@ -43,7 +43,7 @@ export class Registry {
     await this.#put(`/${name}`, body, { authorization: `Bearer ${token}` })
   }
 
-  /** The package is listed, and its archive is the one that was published. */
+  /** Whether the package is listed and its archive is intact. */
   async holds(name: string): Promise<boolean> {
     const listed = await fetch(`${this.#base}/${name}`)
     const archive = await fetch(`${this.#base}/${name}/-/${name}-1.0.0.tgz`)
@@ -51,21 +51,21 @@ export class Registry {
     return listed.ok && archive.ok && (await archive.text()) === archiveOf(name)
   }
 
-  /** Asks whether it is there; the status of the answer. */
+  /** Returns the HTTP status of the ping endpoint. */
   async ping(): Promise<number> {
-    const answer = await fetch(`${this.#base}/-/ping`)
-    await answer.arrayBuffer()
-    return answer.status
+    const response = await fetch(`${this.#base}/-/ping`)
+    await response.arrayBuffer()
+    return response.status
   }
 
-  async #put(path: string, body: object, more: Readonly<Record<string, string>>): Promise<string> {
-    const answer = await fetch(`${this.#base}${path}`, {
+  async #put(path: string, body: object, headers: Readonly<Record<string, string>>): Promise<string> {
+    const response = await fetch(`${this.#base}${path}`, {
       method: 'PUT',
-      headers: { 'content-type': 'application/json', ...more },
+      headers: { 'content-type': 'application/json', ...headers },
       body: JSON.stringify(body)
     })
-    const text = await answer.text()
-    if (!answer.ok) throw new Error(`PUT ${path}: ${answer.status} ${text.slice(0, 200)}`)
+    const text = await response.text()
+    if (!response.ok) throw new Error(`PUT ${path}: ${response.status} ${text.slice(0, 200)}`)
     return text
   }
 }

@@ -1,9 +1,8 @@
 /**
- * A real program with state of its own on a real node: Verdaccio of the npm registry goes through
- * two versions, the second of which keeps its secret in another form, and meets a third that cannot
- * start on this Node: its rehearsal beside the second one shows it, and nobody waits for a moment.
- * Released again without a rehearsal it takes over, and is taken back. What people published has to
- * be there all along. It installs from the registry, so it is a command of its own.
+ * Upgrades Verdaccio on a real node. The second version needs a state migration. The third cannot
+ * start on this Node version: the shadow run rejects it without downtime, and without a shadow run
+ * it is rolled back. Published packages must survive throughout. Needs the npm registry, so it runs
+ * separately from the test suite.
  */
 import { join } from 'node:path'
 import { Ceremony } from '../../demo/ceremony.ts'
@@ -16,113 +15,113 @@ import { layUnseen, layVersion, versions, whyNoRegistry } from './packages.ts'
 import { Registry } from './registry.ts'
 import { Visitor } from './visitor.ts'
 
-const patienceMs = 300_000
+const timeoutMs = 300_000
 
-interface Ground {
+interface ScenarioContext {
   readonly root: string
   readonly bootstrap: string
   fleet: Fleet | null
 }
 
-/** Release one version, in place of another if told, and wait for what has to come of it. */
+/** Publishes a version, optionally superseding another, and waits until `reached` is true. */
 type Ship = (
   shipped: Shipped,
   reached: (member: Member, release: string) => boolean,
   after?: string
 ) => Promise<string>
 
-function say(text: string): void {
+function log(text: string): void {
   process.stdout.write(`${text}\n`)
 }
 
-function must(holds: boolean, what: string): void {
-  if (!holds) throw new Error(`it does not hold that ${what}`)
-  say(`  ok  ${what}`)
+function check(condition: boolean, description: string): void {
+  if (!condition) throw new Error(`check failed: ${description}`)
+  log(`  ok  ${description}`)
 }
 
-async function accept(ground: Ground): Promise<void> {
+async function runScenario(context: ScenarioContext): Promise<void> {
   const shipped: Shipped[] = []
   for (const version of versions) {
-    shipped.push(await layVersion(join(ground.root, 'releases'), version))
-    say(`verdaccio ${version.version} is installed from the registry`)
+    shipped.push(await layVersion(join(context.root, 'releases'), version))
+    log(`verdaccio ${version.version} is installed from the registry`)
   }
   const [first, second, third] = shipped
   if (first === undefined || second === undefined || third === undefined) return
-  const ceremony = await Ceremony.found(ground.root, ground.bootstrap)
+  const ceremony = await Ceremony.found(context.root, context.bootstrap)
   await ceremony.invite(1)
-  const { root, bootstrap } = ground
+  const { root, bootstrap } = context
   const fleet = await Fleet.lay({ root, nodes: 1, inviteFile: ceremony.inviteFile, bootstrap })
-  ground.fleet = fleet
+  context.fleet = fleet
   const [member] = fleet.members
   if (member === undefined) return
   const ship: Ship = async (version, reached, after) => {
-    say(`packing, signing and publishing ${version.label}`)
-    const how = after === undefined ? plan : { ...plan, supersedes: after }
-    const release = await ceremony.release(version, { plan: how, seeds: 0, patches: false })
-    const seeder = seed({ ...ground, ceremony, fleet })
-    await until(fleet, version.label, () => reached(member, release), patienceMs)
+    log(`packing, signing and publishing ${version.label}`)
+    const releasePlan = after === undefined ? plan : { ...plan, supersedes: after }
+    const release = await ceremony.release(version, { plan: releasePlan, seeds: 0, patches: false })
+    const seeder = seed({ ...context, ceremony, fleet })
+    await until(fleet, version.label, () => reached(member, release), timeoutMs)
     await stop(seeder, 8_000)
     return release
   }
   fleet.start(member)
-  await live(new Registry(member.port), { ship, member }, [first, second, third])
+  await runUpgrades(new Registry(member.port), { ship, member }, [first, second, third])
 }
 
-/** It failed here, by its own fault. */
-function isRefused({ status }: Member, release: string): boolean {
-  return status?.quarantine.some((one) => one.release === release && one.why === 'own') === true
+/** Whether the release is quarantined for a failure of its own. */
+function isQuarantined({ status }: Member, release: string): boolean {
+  return status?.quarantine.some((entry) => entry.release === release && entry.why === 'own') === true
 }
 
-/** What people do while versions come and go. */
-async function live(
+/** Uses the registry across the upgrades. */
+async function runUpgrades(
   registry: Registry,
   node: { readonly ship: Ship; readonly member: Member },
   [first, second, third]: readonly [Shipped, Shipped, Shipped]
 ): Promise<void> {
   const { ship, member } = node
   await ship(first, isSettled(first))
-  say(`${first.label} runs`)
+  log(`${first.label} runs`)
   await registry.publish('alpha', await registry.login('alice', 'new'))
-  must(await registry.holds('alpha'), 'alice has an account and has published alpha')
-  const visitor = new Visitor(registry)
-  visitor.start()
+  check(await registry.holds('alpha'), 'alice has an account and has published alpha')
+  const poller = new Visitor(registry)
+  poller.start()
   await ship(second, isSettled(second))
-  say(`${second.label} runs`)
-  must(await registry.holds('alpha'), 'alpha is there, as it was published')
+  log(`${second.label} runs`)
+  check(await registry.holds('alpha'), 'alpha is there, as it was published')
   await registry.publish('beta', await registry.login('alice', 'known'))
-  must(await registry.holds('beta'), 'alice logs in with her password and has published beta')
-  const { asked: asksBefore, lost: lostBefore, putOff: before } = visitor.met
-  must(lostBefore === 0, `none of ${asksBefore} requests was lost, ${before} were put off`)
+  check(await registry.holds('beta'), 'alice logs in with her password and has published beta')
+  const { asked: asksBefore, lost: lostBefore, putOff: before } = poller.met
+  check(lostBefore === 0, `none of ${asksBefore} requests was lost, ${before} got a 503`)
   const isOver = (seen: Member, release: string): boolean =>
-    isSettled(second)(seen) && isRefused(seen, release)
+    isSettled(second)(seen) && isQuarantined(seen, release)
   const pid = member.status?.app?.pid
   const bad = await ship(third, isOver)
-  must(isRefused(member, bad), `${third.label} failed, and ${second.label} serves`)
+  check(isQuarantined(member, bad), `${third.label} failed, and ${second.label} serves`)
   const jail = await findJail()
-  if (jail.tag === 'none') say(`no rehearsal without a jail (${jail.why}): it was taken back`)
-  else must(member.status?.app?.pid === pid, `${second.label} was never interrupted`)
-  const unseen = await layUnseen(third)
-  const worse = await ship(unseen, isOver, bad)
-  must(isRefused(member, worse), `${unseen.label} took over unseen, and was taken back`)
-  must(member.status?.app?.pid !== pid, `${second.label} was started again for it`)
-  must((await registry.holds('alpha')) && (await registry.holds('beta')), 'both packages are there')
+  if (jail.tag === 'none') log(`no shadow run without a sandbox (${jail.why}): rolled back`)
+  else check(member.status?.app?.pid === pid, `${second.label} was never interrupted`)
+  const unshadowed = await layUnseen(third)
+  const worse = await ship(unshadowed, isOver, bad)
+  check(isQuarantined(member, worse), `${unshadowed.label} took over and was rolled back`)
+  check(member.status?.app?.pid !== pid, `${second.label} was restarted`)
+  check((await registry.holds('alpha')) && (await registry.holds('beta')), 'both packages are there')
   await registry.publish('gamma', await registry.login('alice', 'known'))
-  must(await registry.holds('gamma'), 'and alice has published gamma')
-  // Who waits for longer than a minute is told to come again.
-  const { asked, lost, putOff, longestMs } = await visitor.stop()
-  say(`${asked} requests all along, ${putOff} were put off, the longest waited ${longestMs} ms`)
-  must(lost === 0, 'none of them was refused or cut')
+  check(await registry.holds('gamma'), 'and alice has published gamma')
+  // Requests held for more than a minute get a 503.
+  const { asked, lost, putOff, longestMs } = await poller.stop()
+  log(`${asked} requests, ${putOff} got a 503, longest wait ${longestMs} ms`)
+  check(lost === 0, 'no request was refused or reset')
 }
 
 /** Runs the scenario in the empty folder `root`, from the checkout and as the current user. */
 export async function runVerdaccio(root: string, bootstrap: string): Promise<void> {
   const reason = await whyNoRegistry()
   if (reason !== null) throw new Error(`the npm registry is unavailable: ${reason}`)
-  const ground: Ground = { root, bootstrap, fleet: null }
+  const context: ScenarioContext = { root, bootstrap, fleet: null }
   try {
-    await accept(ground)
+    await runScenario(context)
   } finally {
-    await ground.fleet?.stop()
+    await context.fleet?.stop()
     await stopAll()
   }
 }

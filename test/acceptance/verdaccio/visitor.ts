@@ -1,23 +1,23 @@
 import type { Registry } from './registry.ts'
 
-/** What somebody who asks met with. */
+/** Outcome counts of the pings. */
 export interface Met {
   readonly asked: number
-  /** Told in words to come again: nobody served for longer than a request can wait. */
+  /** Answered with 503 after being held too long. */
   readonly putOff: number
-  /** Refused, cut, or answered with anything else. */
+  /** Refused, reset, or answered with another error. */
   readonly lost: number
   readonly longestMs: number
 }
 
-/** Somebody who asks five times a second, all along, and counts what went unanswered. */
+/** Pings the registry five times a second and counts failures. */
 export class Visitor {
   readonly #registry: Registry
-  #asked = 0
+  #sent = 0
   #lost = 0
-  #putOff = 0
+  #unavailable = 0
   #longestMs = 0
-  #going: Promise<void> | null = null
+  #loop: Promise<void> | null = null
   #stopped = false
 
   constructor(registry: Registry) {
@@ -25,29 +25,28 @@ export class Visitor {
   }
 
   start(): void {
-    this.#going = this.#go()
+    this.#loop = this.#poll()
   }
 
-  /** So far. */
   get met(): Met {
-    const [asked, putOff, lost] = [this.#asked, this.#putOff, this.#lost]
-    return { asked, putOff, lost, longestMs: Math.round(this.#longestMs) }
+    const [sent, unavailable, lost] = [this.#sent, this.#unavailable, this.#lost]
+    return { asked: sent, putOff: unavailable, lost, longestMs: Math.round(this.#longestMs) }
   }
 
   async stop(): Promise<Met> {
     this.#stopped = true
-    await this.#going
+    await this.#loop
     return this.met
   }
 
-  async #go(): Promise<void> {
+  async #poll(): Promise<void> {
     while (!this.#stopped) {
-      const begun = performance.now()
+      const startMs = performance.now()
       const status = await this.#registry.ping().catch(() => 0)
-      this.#asked++
-      if (status === 503) this.#putOff++
+      this.#sent++
+      if (status === 503) this.#unavailable++
       else if (status !== 200) this.#lost++
-      this.#longestMs = Math.max(this.#longestMs, performance.now() - begun)
+      this.#longestMs = Math.max(this.#longestMs, performance.now() - startMs)
       await new Promise((resolve) => setTimeout(resolve, 200))
     }
   }
