@@ -1,3 +1,4 @@
+/** Test mirrors, a loopback HTTP server for them, and stores that fetch from them. */
 import type { TestContext } from 'brittle'
 import { createServer, type IncomingMessage, type ServerResponse } from 'node:http'
 import { once } from 'node:events'
@@ -15,7 +16,7 @@ import { openStore, type TestStore } from './stores.ts'
 
 export const network = new Uint8Array(32).fill(7)
 
-/** A folder that holds everything of these releases. */
+/** Writes a mirror folder containing these releases. */
 export async function mirrorOf(t: TestContext, releases: readonly Release[]): Promise<string> {
   const folder = join(await t.tmp(), 'mirror')
   const cores = releases.flatMap(({ pack, patches }) => [
@@ -26,7 +27,7 @@ export async function mirrorOf(t: TestContext, releases: readonly Release[]): Pr
     network,
     statements: [],
     evidence: [],
-    cores: cores.map((one) => ({ core: one.core, blocks: () => one.blocks() })),
+    cores: cores.map((source) => ({ core: source.core, blocks: () => source.blocks() })),
     keep: []
   })
   return folder
@@ -36,13 +37,13 @@ export type Answer = (request: IncomingMessage, response: ServerResponse) => Pro
 
 export interface Web {
   readonly url: string
-  /** Bytes of bodies sent. */
+  /** Response body bytes sent. */
   sent: number
   requests: number
 }
 
-/** A web server of these files on loopback. */
-export async function serve(t: TestContext, answer: Answer): Promise<Web> {
+/** Starts a loopback HTTP server that counts requests and bytes. */
+export async function serve(t: TestContext, handler: Answer): Promise<Web> {
   const web: Web = { url: '', sent: 0, requests: 0 }
   const server = createServer((request, response) => {
     web.requests += 1
@@ -56,7 +57,7 @@ export async function serve(t: TestContext, answer: Answer): Promise<Web> {
       web.sent += part?.byteLength ?? 0
       return end(part)
     }) as typeof response.end
-    answer(request, response).catch(() => response.destroy())
+    handler(request, response).catch(() => response.destroy())
   })
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -69,7 +70,7 @@ export async function serve(t: TestContext, answer: Answer): Promise<Web> {
   return Object.assign(web, { url: `http://127.0.0.1:${port}/files` })
 }
 
-/** As common servers do it, with ranges or without. */
+/** A static file handler with optional range support and basic authentication. */
 export function files(folder: string, { ranges = true, login = '' } = {}): Answer {
   const wanted = `Basic ${Buffer.from(login).toString('base64')}`
   return async (request, response) => {
@@ -109,26 +110,26 @@ export async function impatient(
   stallMs: number,
   urls: readonly string[]
 ): Promise<Client> {
-  const said: Client['said'] = []
+  const mirrorLog: Client['said'] = []
   const log = (event: string, facts?: Facts): void => {
-    said.push({ event, facts })
+    mirrorLog.push({ event, facts })
   }
   const ports = { clock: realClock(), dice: realDice(), disk, log }
   const mirrors = new Mirrors(ports, { urls, network })
   await mirrors.ready()
   t.teardown(async () => await mirrors.close(), { order: 3 })
   const store = await openStore(t, join(await t.tmp(), 'store'), { mirrors, stallMs })
-  return { ...store, mirrors, said }
+  return { ...store, mirrors, said: mirrorLog }
 }
 
 export async function fetchInto(
   t: TestContext,
   { store }: Client,
-  one: Release,
-  more: object = {}
+  release: Release,
+  options: object = {}
 ) {
   const into = join(await t.tmp(), 'tree')
-  await store.fetchTree(one.artifact, { into, ...more })
-  await verifyTree(disk, into, one.artifact)
+  await store.fetchTree(release.artifact, { into, ...options })
+  await verifyTree(disk, into, release.artifact)
   return into
 }

@@ -1,3 +1,4 @@
+/** Packing, unpacking and patching trees in a worker thread. */
 import test, { type TestContext } from 'brittle'
 import { appendFile, chmod } from 'node:fs/promises'
 import { packTree } from '../../lib/artifact/pack.ts'
@@ -12,13 +13,13 @@ import { windowBits } from '../../lib/host/work/memory.ts'
 import { artifactOf, codeOf, disk, noise, packFolder, prose, writeTree } from '../artifact/trees.ts'
 import { link, openStore } from './stores.ts'
 
-/** Every tree in a thread, however small. */
+/** Uses the worker even for small trees. */
 const work = workAside(disk, { smallBytes: 0 })
 
 const before = { 'app.js': prose(300 * KIB, 3), 'bin/run': { exec: noise(20 * KIB) } }
 const after = { ...before, 'app.js': prose(310 * KIB, 3), 'more.js': prose(5 * KIB, 4) }
 
-async function patchIn(t: TestContext) {
+async function setUpPatch(t: TestContext) {
   const top = await t.tmp()
   const old = await packFolder(await writeTree(`${top}/old`, before))
   const now = await packFolder(await writeTree(`${top}/now`, after))
@@ -28,15 +29,15 @@ async function patchIn(t: TestContext) {
   ]
   const { bytes } = (await makePatch(disk, from, to))!
   const base = { folder: `${top}/old`, treeDigest: old.pack.treeDigest }
-  // as a core gives them: views into something larger
+  // Like a core, return views into a larger buffer.
   const large = new Uint8Array([...noise(100), ...bytes, ...noise(100)])
   const read = async (offset: number, size: number): Promise<Bytes> =>
     await Promise.resolve(large.subarray(100 + offset, 100 + offset + size))
   return { top, old, now, base, bytes, patch: { size: bytes.byteLength, read } }
 }
 
-test('a thread makes the same trees and the same cores as the loop', async (t) => {
-  const { top, now, base, patch } = await patchIn(t)
+test('a worker produces the same trees and cores as the main thread', async (t) => {
+  const { top, now, base, patch } = await setUpPatch(t)
   const { artifact, readBlock } = now
   await work.unpackPatch({ artifact, patch, from: base, into: `${top}/patched` })
   await verifyTree(disk, `${top}/patched`, artifact)
@@ -45,10 +46,10 @@ test('a thread makes the same trees and the same cores as the loop', async (t) =
   const reuse = [base.folder]
   await work.unpackTree({ artifact, readBlock, into: `${top}/unpacked`, reuse, onNeed })
   await verifyTree(disk, `${top}/unpacked`, artifact)
-  t.ok(needed.length > 0 && needed.length < now.blocks.length, 'what is here is not asked for')
+  t.ok(needed.length > 0 && needed.length < now.blocks.length, 'local blocks are reused')
   const tree = { folder: `${top}/now`, platform: '', bytes: artifact.bytes }
-  for (const where of [work, workHere(disk)]) {
-    const found = await where.packed(tree, async (pack) => {
+  for (const runner of [work, workHere(disk)]) {
+    const found = await runner.packed(tree, async (pack) => {
       const blocks: Bytes[] = []
       for await (const block of pack.blocks()) blocks.push(block)
       return { pack, blocks }
@@ -59,8 +60,8 @@ test('a thread makes the same trees and the same cores as the loop', async (t) =
   }
 })
 
-test('what goes wrong in a thread is the same error, and leaves nothing', async (t) => {
-  const { top, now, base, patch } = await patchIn(t)
+test('worker errors keep their code and leave no files', async (t) => {
+  const { top, now, base, patch } = await setUpPatch(t)
   const { artifact, readBlock } = now
   const into = `${top}/into`
   const short = { artifact, patch: { ...patch, size: patch.size - 1 }, from: base, into }
@@ -80,19 +81,19 @@ test('what goes wrong in a thread is the same error, and leaves nothing', async 
   t.is(await disk.stat(into), null)
 })
 
-test('what the owner throws when it is asked comes back as it was', async (t) => {
-  const { top, now, base, patch } = await patchIn(t)
+test('an error thrown by a callback is rethrown unchanged', async (t) => {
+  const { top, now, base, patch } = await setUpPatch(t)
   const { artifact, readBlock } = now
   const into = `${top}/into`
-  class Dearer extends Error {}
-  const dearer = new Dearer('the next way costs less')
+  class CostError extends Error {}
+  const costError = new CostError('the next way costs less')
   const onNeed = (): never => {
-    throw dearer
+    throw costError
   }
   const late = new OtaError('TIMEOUT', 'no block came')
   const fails = async (): Promise<never> => await Promise.reject(late)
-  const deeds = [
-    [dearer, async () => await work.unpackTree({ artifact, readBlock, into, reuse: [], onNeed })],
+  const cases = [
+    [costError, async () => await work.unpackTree({ artifact, readBlock, into, reuse: [], onNeed })],
     [late, async () => await work.unpackTree({ artifact, readBlock: fails, into, reuse: [] })],
     [
       late,
@@ -100,15 +101,15 @@ test('what the owner throws when it is asked comes back as it was', async (t) =>
         await work.unpackPatch({ artifact, patch: { ...patch, read: fails }, from: base, into })
     ]
   ] as const
-  for (const [error, deed] of deeds) {
-    const thrown = await deed().catch((caught: unknown) => caught)
+  for (const [error, job] of cases) {
+    const thrown = await job().catch((caught: unknown) => caught)
     t.is(thrown, error)
   }
   t.is(await disk.stat(into), null)
 })
 
-test('a signal ends a thread with its reason, before it begins and in the middle', async (t) => {
-  const { top, now } = await patchIn(t)
+test('an abort stops a worker with its reason, before or during the job', async (t) => {
+  const { top, now } = await setUpPatch(t)
   const { artifact } = now
   const into = `${top}/into`
   const reason = new Error('stop here')
@@ -126,17 +127,17 @@ test('a signal ends a thread with its reason, before it begins and in the middle
   t.is(await disk.stat(into), null)
 })
 
-test('a pack that is given up in the middle leaves no thread', async (t) => {
-  const { top, now } = await patchIn(t)
+test('an abandoned pack stops its worker', async (t) => {
+  const { top, now } = await setUpPatch(t)
   const tree = { folder: `${top}/now`, platform: '', bytes: now.artifact.bytes }
   const enough = new Error('enough')
-  const deed = work.packed(tree, async (pack) => {
+  const job = work.packed(tree, async (pack) => {
     for await (const block of pack.blocks()) if (block.byteLength > 0) throw enough
   })
-  t.is(await deed.catch((error: unknown) => error), enough)
+  t.is(await job.catch((error: unknown) => error), enough)
 })
 
-test('a node whose work lies aside fetches, patches and seeds', async (t) => {
+test('a store that uses workers fetches and rebuilds a tree', async (t) => {
   const top = await t.tmp()
   const publisher = await openStore(t, `${top}/p`)
   const node = await openStore(t, `${top}/n`, { work })
@@ -154,7 +155,7 @@ test('a node whose work lies aside fetches, patches and seeds', async (t) => {
   t.ok(equal(pack.treeDigest, artifact.treeDigest))
 })
 
-test('a large decoder window is granted where there is memory for it', (t) => {
+test('the decoder window depends on available memory', (t) => {
   t.is(windowBits(512 * MIB), 24)
   t.is(windowBits(4 * GIB), 27)
   t.ok([24, 27].includes(windowBits()))

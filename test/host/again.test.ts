@@ -1,5 +1,5 @@
-// What a start after the first one does: with another configuration, without a daemon, and an end
-// that has to fit into the time that a service manager gives.
+// Restarting a node with a changed configuration or a failing daemon, and stopping it within a
+// service manager's timeout.
 import { mkdir, readFile, writeFile } from 'node:fs/promises'
 import { get } from 'node:http'
 import { join } from 'node:path'
@@ -14,7 +14,7 @@ import { later, makeTree } from './rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 const plain: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
-const patient = { timeout: 180_000 }
+const slow = { timeout: 180_000 }
 
 async function newHome(t: TestContext): Promise<string> {
   const path = join(await t.tmp(), 'home')
@@ -25,16 +25,16 @@ async function newHome(t: TestContext): Promise<string> {
 async function launch(
   t: TestContext,
   home: string,
-  how: Partial<LaunchConfig> = {}
+  overrides: Partial<LaunchConfig> = {}
 ): Promise<Launcher> {
-  const given = { home, daemon: idle, output: 'ignore', ...how } as const
-  const launcher = new Launcher(given, () => undefined)
+  const config = { home, daemon: idle, output: 'ignore', ...overrides } as const
+  const launcher = new Launcher(config, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop(), { order: 10 })
   return launcher
 }
 
-async function lead(t: TestContext, home: string, local = plain): Promise<Conductor> {
+async function openDaemon(t: TestContext, home: string, local = plain): Promise<Conductor> {
   const conductor = await Conductor.open(home, { local })
   t.teardown(async () => await conductor.close(), { order: 1 })
   return conductor
@@ -45,7 +45,7 @@ async function install(conductor: Conductor): Promise<void> {
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
 }
 
-/** What the app answers once it is well. */
+/** The app's response once it is healthy. */
 async function answer(conductor: Conductor): Promise<string> {
   await conductor.until(({ slots, live, routed }) => {
     return routed === live && slots[live]?.status === 'healthy'
@@ -55,63 +55,63 @@ async function answer(conductor: Conductor): Promise<string> {
   return await ask(Number(listens['http']?.split(':').at(-1)))
 }
 
-test('a changed configuration counts from the next start of the app', patient, async (t) => {
+test('a configuration change applies at the next app start', slow, async (t) => {
   const home = await newHome(t)
-  const first = { launcher: await launch(t, home), conductor: await lead(t, home) }
+  const first = { launcher: await launch(t, home), conductor: await openDaemon(t, home) }
   await install(first.conductor)
   t.is(await answer(first.conductor), 'good')
   await first.conductor.close()
 
-  const mine = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
-  const again = await lead(t, home, mine)
-  t.is(await answer(again), 'good', 'what runs goes on as it was started')
+  const custom = { ...plain, command: ['node', 'server.js', '${PORT}', 'mine'] }
+  const again = await openDaemon(t, home, custom)
+  t.is(await answer(again), 'good', 'the running app is unaffected')
   await again.close()
   await first.launcher.stop()
 
-  const second = { launcher: await launch(t, home), conductor: await lead(t, home, mine) }
+  const second = { launcher: await launch(t, home), conductor: await openDaemon(t, home, custom) }
   t.is(await answer(second.conductor), 'mine')
   t.is(second.conductor.machine.configFault, null)
   await second.conductor.close()
   await second.launcher.stop()
 
   await launch(t, home)
-  const wrong = await lead(t, home, { ...plain, command: ['./nowhere'] })
-  t.is(await answer(wrong), 'mine', 'a program that is not there keeps no app from starting')
+  const wrong = await openDaemon(t, home, { ...plain, command: ['./nowhere'] })
+  t.is(await answer(wrong), 'mine', 'a missing command falls back to the previous one')
   t.is(wrong.machine.configFault, '[app] command: there is no program "./nowhere"')
 })
 
-test('an app starts also where no daemon comes to lead it', patient, async (t) => {
+test('the launcher starts the app even if the daemon keeps failing', slow, async (t) => {
   const home = await newHome(t)
-  const [before, first] = [await launch(t, home), await lead(t, home)]
+  const [before, first] = [await launch(t, home), await openDaemon(t, home)]
   await install(first)
-  const kept = join(home, 'run', 'app.json')
-  while (!(await readFile(kept, 'utf8').catch(() => '')).includes(releases.good)) await later(20)
+  const appFile = join(home, 'run', 'app.json')
+  while (!(await readFile(appFile, 'utf8').catch(() => '')).includes(releases.good)) await later(20)
   await first.close()
   await before.stop()
 
-  // 1: it fails; 2: it says that no restart can help, and the launcher would end with it.
+  // Exit 1 is an ordinary failure; exit 2 is final and would normally stop the launcher.
   for (const code of [1, 2]) {
     const daemon = [process.execPath, '-e', `process.exit(${code})`]
     const launcher = await launch(t, home, { daemon, backoff: { leastMs: 20, mostMs: 100 } })
     const pids = join(home, 'run', 'pids')
     while (livingPid(pids, 'a') === null) await later(20)
     const pid = livingPid(pids, 'a')
-    const late = await lead(t, home)
+    const late = await openDaemon(t, home)
     t.is(await answer(late), 'good', `daemons end with ${code}`)
     const { slots } = await late.machine.view()
-    t.is(slots.a?.pid, pid, 'a daemon that comes after all takes over what runs')
+    t.is(slots.a?.pid, pid, 'a later daemon adopts the process')
     await late.close()
     await launcher.stop()
   }
 })
 
-test('a home on which nothing was ever kept alive ends with its daemon', patient, async (t) => {
+test('a launcher with no app exits when its daemon fails for good', slow, async (t) => {
   const daemon = [process.execPath, '-e', 'process.exit(2)']
   const launcher = await launch(t, await newHome(t), { daemon })
   t.is(await launcher.ended, 2)
 })
 
-const waits = `
+const endlessResponseApp = `
 const server = require('node:http').createServer((request, response) => {
   if (request.url === '/healthz') response.end('ok')
   else response.write('for ever')
@@ -120,11 +120,11 @@ server.listen(Number(process.argv[2]), '127.0.0.1')
 process.on('SIGTERM', () => console.log('asked to end') || process.exit(0))
 `
 
-test('an app with long connections is asked to end before its time is over', patient, async (t) => {
+test('an app with open connections is signalled before the stop timeout', slow, async (t) => {
   const home = await newHome(t)
   const folder = join(await t.tmp(), 'waits')
   await makeTree(folder, 'good', { handover: { drainMax: 3_600 } })
-  await writeFile(join(folder, 'server.js'), waits)
+  await writeFile(join(folder, 'server.js'), endlessResponseApp)
   const release = 'y'.repeat(52)
   const launcher = await launch(t, home, { stopMs: 10_000 })
   const laid = new Map([[release, { folder, kind: 'code' } as const]])
@@ -143,6 +143,6 @@ test('an app with long connections is asked to end before its time is over', pat
   })
   await conductor.close()
   await launcher.stop()
-  const said = await readFile(join(home, 'log', 'app.log'), 'utf8')
-  t.ok(said.includes('asked to end'), 'not killed with its files open')
+  const output = await readFile(join(home, 'log', 'app.log'), 'utf8')
+  t.ok(output.includes('asked to end'), 'stopped gracefully')
 })

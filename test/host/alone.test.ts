@@ -1,3 +1,4 @@
+/** The synchronous disk used by worker threads must behave like the asynchronous one. */
 import { symlink } from 'node:fs/promises'
 import test from 'brittle'
 import { verifyTree } from '../../lib/artifact/verify.ts'
@@ -8,21 +9,21 @@ import { aloneDisk } from '../../lib/host/alone.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { noise, packFolder, writeTree } from '../artifact/trees.ts'
 
-/** What a deed gives, or the error it throws, in words that can be compared. */
-async function answer(deed: Promise<unknown>): Promise<unknown> {
+/** An operation's result or error, in comparable form. */
+async function settle(call: Promise<unknown>): Promise<unknown> {
   try {
-    return await deed
+    return await call
   } catch (error) {
     return isOtaError(error) ? [error.code, error.message, error.facts] : error
   }
 }
 
-test('the disk of a thread answers as the other one does', async (t) => {
+test('both disks return the same results and errors', async (t) => {
   const top = await t.tmp()
   const files = { 'b/x': noise(1_300 * KIB, 1), B: 'one', 'a-b': 'two', ä: { exec: 'three' } }
   await writeTree(top, files)
   await symlink('b/x', `${top}/link`)
-  const deeds: readonly ((disk: Disk) => Promise<unknown>)[] = [
+  const calls: readonly ((disk: Disk) => Promise<unknown>)[] = [
     async (disk) => await disk.list(top),
     async (disk) => await disk.list(`${top}/none`),
     async (disk) => await disk.list(`${top}/B`),
@@ -41,22 +42,22 @@ test('the disk of a thread answers as the other one does', async (t) => {
     async (disk) => await disk.readLink(`${top}/B`),
     async (disk) => await disk.clone(`${top}/B`, `${top}/a-b`, 0o444)
   ]
-  for (const [i, deed] of deeds.entries()) {
-    t.alike(await answer(deed(aloneDisk())), await answer(deed(realDisk())), `deed ${i}`)
+  for (const [i, call] of calls.entries()) {
+    t.alike(await settle(call(aloneDisk())), await settle(call(realDisk())), `case ${i}`)
   }
 })
 
-test('a thread that only reads still hears what it is told', async (t) => {
+test('the synchronous disk yields to the event loop', async (t) => {
   const disk = aloneDisk()
   const top = await t.tmp()
-  const told = new AbortController()
-  setImmediate(() => told.abort())
-  // Without a turn for the loop this would never end.
-  while (!told.signal.aborted) await disk.stat(top)
+  const abort = new AbortController()
+  setImmediate(() => abort.abort())
+  // This loop ends only if the disk yields.
+  while (!abort.signal.aborted) await disk.stat(top)
   t.pass()
 })
 
-test('a tree packed by one disk is the tree of the other', async (t) => {
+test('a tree packed with one disk verifies with the other', async (t) => {
   const top = await writeTree(await t.tmp(), { 'bin/app': { exec: 'x' }, b: noise(200 * KIB, 2) })
   const { artifact } = await packFolder(top)
   await verifyTree(aloneDisk(), top, artifact)

@@ -1,3 +1,4 @@
+/** Socket handling and connection draining in the app library. */
 import { connect as connectHttp2, createServer as createHttp2 } from 'node:http2'
 import type { ServerHttp2Stream } from 'node:http2'
 import { once } from 'node:events'
@@ -23,11 +24,11 @@ async function listening(t: TestContext, answerMs: number): Promise<Opened> {
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.closeAllConnections())
-  const at = server.address()
-  return { server, port: typeof at === 'object' && at !== null ? at.port : 0 }
+  const bound = server.address()
+  return { server, port: typeof bound === 'object' && bound !== null ? bound.port : 0 }
 }
 
-/** Settles when so many more requests have reached a server. */
+/** Resolves after the server has received `count` more requests. */
 async function arrived(server: Server, count: number): Promise<void> {
   await new Promise<void>((resolve) => {
     let left = count
@@ -47,7 +48,7 @@ async function ask(port: number, agent: Agent | false = false): Promise<string> 
   })
 }
 
-/** Sends bytes and gathers what comes back until the end. */
+/** Sends raw text and collects the response. */
 async function raw(port: number, text: string): Promise<{ socket: net.Socket; all: string[] }> {
   const socket = net.connect(port, '127.0.0.1')
   const all: string[] = []
@@ -60,7 +61,7 @@ async function raw(port: number, text: string): Promise<{ socket: net.Socket; al
 
 const plain = 'GET / HTTP/1.1\r\nhost: x\r\n\r\n'
 
-test('this Node binds without accepting and shows the socket of a server', async (t) => {
+test('Node can bind without accepting and exposes raw server handles', async (t) => {
   t.ok(canBind(), 'net._createServerHandle: without it apps need proxy mode')
   const server = net.createServer().listen(0, '127.0.0.1')
   await once(server, 'listening')
@@ -68,14 +69,14 @@ test('this Node binds without accepting and shows the socket of a server', async
   server.close()
 })
 
-test('a held socket lets connections wait, and two of one address are refused', async (t) => {
+test('a held socket queues connections, and its address cannot be bound twice', async (t) => {
   const held = new Sockets({})
   t.teardown(() => held.close())
   const address = await held.listen('http', 'localhost:0')
-  t.is(await held.listen('http', '127.0.0.1:0'), address, 'twice is once')
+  t.is(await held.listen('http', '127.0.0.1:0'), address, 'listen is idempotent')
   const port = Number(address.split(':').at(-1))
   const { socket } = await raw(port, plain)
-  t.pass('connected, and nobody accepts')
+  t.pass('connects without an accept')
   socket.destroy()
   await t.exception(new Sockets({}).listen('http', address), /EADDRINUSE/)
   held.unlisten('http')
@@ -83,8 +84,8 @@ test('a held socket lets connections wait, and two of one address are refused', 
   t.is((error as NodeJS.ErrnoException).code, 'ECONNREFUSED')
 })
 
-test('an app that nobody supervises runs as it is', (t) => {
-  const { send, supervised } = ota({ drain: () => t.fail('no verb comes') }, {})
+test('the library is inert in an unsupervised app', (t) => {
+  const { send, supervised } = ota({ drain: () => t.fail('unexpected drain') }, {})
   t.absent(supervised)
   send('READY', 1)
   watchdog(send, {})()
@@ -94,14 +95,14 @@ test('an app that nobody supervises runs as it is', (t) => {
   t.alike(found.get('b'), { name: 'b', fd: 4, spares: [7, 9] })
 })
 
-test('a drain answers what is there, and tells the last one on each connection', async (t) => {
+test('a drain answers pending requests with Connection: close', async (t) => {
   const { server, port } = await listening(t, 150)
   const agent = new Agent({ keepAlive: true })
   const both = arrived(server, 2)
-  const [kept, fresh] = [ask(port, agent), ask(port)]
+  const [keepAlive, fresh] = [ask(port, agent), ask(port)]
   await both
   const drained = drain(server, { lingerMs: 100, drainMaxMs: 60_000 })
-  t.is(await kept, 'close answer')
+  t.is(await keepAlive, 'close answer')
   t.is(await fresh, 'close answer')
   t.is(await drained, 0)
 })
@@ -117,7 +118,7 @@ test('pipelined requests are all answered before their connection ends', async (
   t.is(await drained, 0)
 })
 
-test('idle connections end after the linger; slow ones wait for the end', async (t) => {
+test('idle connections close after the linger; partial requests may finish', async (t) => {
   const { server, port } = await listening(t, 1)
   const seen = new Promise<void>((resolve) => {
     let bytes = 0
@@ -136,7 +137,7 @@ test('idle connections end after the linger; slow ones wait for the end', async 
   while (!idle.all.join('').includes('answer')) await later(5)
   const begun = performance.now()
   const drained = drain(server, { lingerMs: 300, drainMaxMs: 60_000 })
-  // Within the linger a kept connection may still bring a request.
+  // A keep-alive connection may still send a request during the linger.
   idle.socket.write(plain)
   await Promise.all([once(idle.socket, 'close'), once(silent.socket, 'close')])
   t.is(idle.all.join('').split('answer').length - 1, 2)
@@ -147,7 +148,7 @@ test('idle connections end after the linger; slow ones wait for the end', async 
   t.is(await drained, 0)
 })
 
-test('a WebSocket and a long download stay to the bound, and are counted', async (t) => {
+test('a WebSocket and a long download last until drainMax and are counted', async (t) => {
   const { server, port } = await listening(t, 1)
   server.on('upgrade', (_request, socket) => {
     socket.write('HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
@@ -167,21 +168,21 @@ test('a WebSocket and a long download stay to the bound, and are counted', async
   tunnel.socket.destroy()
 })
 
-test('a door opens, shuts and opens again, and requests go on', async (t) => {
+test('a listener can close and reopen without breaking connections', async (t) => {
   const server = createServer((_request, response) => response.end('here'))
-  const door = new Door(server, 'http', { port: 0, host: '127.0.0.1' })
-  t.ok(await door.open())
-  t.ok(await door.open(), 'twice is once')
-  const at = server.address()
-  const port = typeof at === 'object' && at !== null ? at.port : 0
+  const listener = new Door(server, 'http', { port: 0, host: '127.0.0.1' })
+  t.ok(await listener.open())
+  t.ok(await listener.open(), 'open is idempotent')
+  const bound = server.address()
+  const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const agent = new Agent({ keepAlive: true, maxSockets: 1 })
   t.teardown(() => agent.destroy())
   t.ok((await ask(port, agent)).endsWith('here'))
-  door.shut()
-  t.ok((await ask(port, agent)).endsWith('here'), 'a kept connection goes on')
+  listener.shut()
+  t.ok((await ask(port, agent)).endsWith('here'), 'a keep-alive connection still works')
   await t.exception(ask(port), /ECONNREFUSED/)
-  t.ok(await door.open())
-  door.shut()
+  t.ok(await listener.open())
+  listener.shut()
 })
 
 test('HTTP/2: open streams are answered, and their connection takes no new ones', async (t) => {
@@ -198,7 +199,7 @@ test('HTTP/2: open streams are answered, and their connection takes no new ones'
   await once(server, 'listening')
   const { port } = server.address() as net.AddressInfo
   const client = connectHttp2(`http://127.0.0.1:${port}`)
-  const told = once(client, 'goaway')
+  const goaway = once(client, 'goaway')
   const answers = Array.from({ length: 100 }, async (_, index) => {
     const request = client.request({ ':path': `/${index}` })
     let body = ''
@@ -207,11 +208,11 @@ test('HTTP/2: open streams are answered, and their connection takes no new ones'
   })
   await allHere
   const drained = drain(server, { lingerMs: 50, drainMaxMs: 60_000 })
-  await told
+  await goaway
   await t.exception(
     () => client.request({ ':path': '/late' }),
     /GOAWAY/,
-    'that is for the next version'
+    'new streams are refused'
   )
   for (const stream of streams) stream.end(`answer ${stream.id}`)
   const bodies = await Promise.all(answers)

@@ -1,3 +1,4 @@
+/** Reproducible builds from source bundles inside the sandbox. */
 import { once } from 'node:events'
 import {
   existsSync,
@@ -31,13 +32,13 @@ import {
 } from './sources.ts'
 
 const disk = realDisk()
-/** Containers and hardened kernels permit no namespaces; without git there is nothing to open. */
+/** Needs git and namespaces, which containers and hardened kernels may not allow. */
 const skip = jail === null || !hasGit
 
 let count = 0
 
-/** A workshop below `folder` that nobody used. */
-function shopIn(folder: string): Workshop {
+/** A fresh build workspace under `folder`. */
+function newWorkspace(folder: string): Workshop {
   if (jail === null) throw new Error('no jail')
   return { disk, jail, folder: join(folder, `shop-${count++}`) }
 }
@@ -48,28 +49,28 @@ async function bundled(folder: string, from: BundleFrom): Promise<string> {
   return file
 }
 
-async function opened(shop: Workshop, folder: string, files: Files): Promise<OpenSource> {
+async function opened(workspace: Workshop, folder: string, files: Files): Promise<OpenSource> {
   const source = join(folder, `source-${count++}`)
   layFiles(source, files)
-  return await openSource(shop, await bundled(folder, { tag: 'folder', folder: source }), null)
+  return await openSource(workspace, await bundled(folder, { tag: 'folder', folder: source }), null)
 }
 
-async function errorOf(run: () => Promise<unknown>): Promise<OtaError> {
+async function catchError(run: () => Promise<unknown>): Promise<OtaError> {
   try {
     await run()
   } catch (error) {
     if (isOtaError(error)) return error
     throw error
   }
-  throw new Error('nothing was refused')
+  throw new Error('expected an error')
 }
 
-/** How a build of these files ends. */
-async function builds(folder: string, files: Files): Promise<OtaError | string> {
-  const shop = shopIn(folder)
-  const source = await opened(shop, folder, { ...sourceFiles, ...files })
+/** Builds these files and returns the output folder or the error. */
+async function tryBuild(folder: string, files: Files): Promise<OtaError | string> {
+  const workspace = newWorkspace(folder)
+  const source = await opened(workspace, folder, { ...sourceFiles, ...files })
   try {
-    return await buildSource(shop, source)
+    return await buildSource(workspace, source)
   } catch (error) {
     if (isOtaError(error)) return error
     throw error
@@ -84,11 +85,11 @@ test('two builds in two folders give one digest', { skip }, async (t) => {
   for (const place of ['one', 'another/and deeper']) {
     mkdirSync(join(folder, place), { recursive: true })
     const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
-    const shop = shopIn(join(folder, place))
-    const source = await openSource(shop, bundle, null)
+    const workspace = newWorkspace(join(folder, place))
+    const source = await openSource(workspace, bundle, null)
     t.is(source.facts.commit, commit)
     t.is(source.facts.toolchain, `node ${process.versions.node}`)
-    const out = await buildSource(shop, source)
+    const out = await buildSource(workspace, source)
     t.alike(readdirSync(out).toSorted(), ['main.js', 'ota.json'])
     digests.push(toHex((await packBuilt(disk, out, 'linux-x64')).treeDigest))
     const seconds = Number(git(repository, 'show', '--no-patch', '--format=%ct', commit))
@@ -99,19 +100,19 @@ test('two builds in two folders give one digest', { skip }, async (t) => {
 })
 
 test(
-  'a folder gives the same commit wherever it lies, and what was signed is held',
+  'a folder yields the same commit at any path, and signed source facts are enforced',
   { skip },
   async (t) => {
     const folder = await t.tmp()
-    const one = await opened(shopIn(folder), folder, sourceFiles)
-    const two = await opened(shopIn(folder), folder, sourceFiles)
+    const one = await opened(newWorkspace(folder), folder, sourceFiles)
+    const two = await opened(newWorkspace(folder), folder, sourceFiles)
     t.is(one.facts.commit, two.facts.commit)
     t.ok(equal(one.facts.listingHash, two.facts.listingHash))
     const bundle = await bundled(folder, { tag: 'folder', folder: join(folder, 'source-1') }).catch(
       async () => await bundled(folder, { tag: 'folder', folder: one.checkout.tree })
     )
-    const { facts } = await openSource(shopIn(folder), bundle, null)
-    await openSource(shopIn(folder), bundle, facts)
+    const { facts } = await openSource(newWorkspace(folder), bundle, null)
+    await openSource(newWorkspace(folder), bundle, facts)
     const other = new Uint8Array(32).fill(7)
     for (const [field, value] of Object.entries({
       bundleHash: other,
@@ -121,13 +122,13 @@ test(
       toolchain: 'node 1.0.0'
     })) {
       const signed = { ...facts, [field]: value }
-      const error = await errorOf(() => openSource(shopIn(folder), bundle, signed))
+      const error = await catchError(() => openSource(newWorkspace(folder), bundle, signed))
       t.is(error.code, 'HASH_MISMATCH', field)
     }
   }
 )
 
-test('what a build tries beside building has no effect', { skip }, async (t) => {
+test('a build cannot reach host files, processes or the network', { skip }, async (t) => {
   const folder = await t.tmp()
   writeFileSync(join(folder, 'outside'), 'mine\n')
   const listener = createServer((socket) => socket.destroy()).listen(0, '127.0.0.1')
@@ -153,9 +154,9 @@ if (fs.readlinkSync('/proc/self/ns/net') === '${readlinkSync('/proc/self/ns/net'
   console.log('DID share the network')
 process.on('exit', (code) => { process.exitCode = 9 })
 `
-  const ended = await builds(folder, { 'build.js': tries })
-  t.ok(ended instanceof OtaError)
-  const { code, message, facts } = ended as OtaError
+  const result = await tryBuild(folder, { 'build.js': tries })
+  t.ok(result instanceof OtaError)
+  const { code, message, facts } = result as OtaError
   t.is(code, 'CANNOT_BUILD')
   t.is(message, 'step 1 of 1 (node build.js) ended with 9')
   t.ok(String(facts['output']).includes('cannot connect'))
@@ -206,12 +207,12 @@ test('a build that fails, hangs, forks, floods or leaves no tree cannot build', 
     ],
     ['asks for a shell', { [recipeFile]: recipe({ steps: [['no-such-tool']] }) }, /ended with 127$/]
   ]
-  for (const [name, files, says] of cases) {
-    const ended = await builds(folder, files)
-    t.is(ended instanceof OtaError && ended.code, 'CANNOT_BUILD', name)
-    t.ok(says.test((ended as OtaError).message), (ended as OtaError).message)
+  for (const [name, files, pattern] of cases) {
+    const result = await tryBuild(folder, files)
+    t.is(result instanceof OtaError && result.code, 'CANNOT_BUILD', name)
+    t.ok(pattern.test((result as OtaError).message), (result as OtaError).message)
   }
-  const fifo = await builds(folder, {
+  const fifo = await tryBuild(folder, {
     [recipeFile]: recipe({
       steps: [
         ['mkdir', 'dist'],
@@ -219,28 +220,28 @@ test('a build that fails, hangs, forks, floods or leaves no tree cannot build', 
       ]
     })
   })
-  const error = await errorOf(() => packBuilt(disk, String(fifo), 'linux-x64'))
+  const error = await catchError(() => packBuilt(disk, String(fifo), 'linux-x64'))
   t.is(error.code, 'CANNOT_BUILD')
   t.ok(error.message.includes('"pipe" is a device, fifo or socket'))
 })
 
 test(
-  'other tools than the recipe names are no attack, and nothing is built',
+  'a toolchain mismatch is CANNOT_BUILD and runs no step',
   { skip },
   async (t) => {
     const folder = await t.tmp()
     const marker = 'require("fs").writeFileSync("ran", "")'
-    for (const [toolchain, says] of [
+    for (const [toolchain, pattern] of [
       [{ node: '1.2.3' }, /^node here is "v[\d.]+", the recipe needs 1.2.3$/],
       [{ 'no-such-tool': '1' }, /^no-such-tool is not on this machine, need 1$/]
     ] as const) {
-      const shop = shopIn(folder)
+      const workspace = newWorkspace(folder)
       const files = { ...sourceFiles, 'build.js': marker, [recipeFile]: recipe({ toolchain }) }
-      const source = await opened(shop, folder, files)
-      const error = await errorOf(() => buildSource(shop, source))
+      const source = await opened(workspace, folder, files)
+      const error = await catchError(() => buildSource(workspace, source))
       t.is(error.code, 'CANNOT_BUILD')
-      t.ok(says.test(error.message), error.message)
-      t.absent(existsSync(join(shop.folder, 'tree/ran')))
+      t.ok(pattern.test(error.message), error.message)
+      t.absent(existsSync(join(workspace.folder, 'tree/ran')))
     }
     t.ok(hasVersion('go version go1.23.1 linux/amd64', '1.23.1'))
     t.ok(hasVersion('v20.20.2\n', '20.20.2'))
@@ -248,14 +249,14 @@ test(
     for (const text of ['v20.20.20', 'v120.20.2', 'v20.20.2-rc1', '20.20.2.1', 'v20x20y2']) {
       t.absent(hasVersion(text, '20.20.2'), text)
     }
-    t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never shown')
+    t.alike((await findTools(process.execPath, '/')).places, [], 'a home is never mounted')
   }
 )
 
-test('a repository that is no plain source is refused', { skip }, async (t) => {
+test('filters, submodules, bad recipes and damaged bundles are rejected', { skip }, async (t) => {
   const folder = await t.tmp()
   const refusal = async (files: Files): Promise<OtaError> =>
-    await errorOf(async () => await opened(shopIn(folder), folder, files))
+    await catchError(async () => await opened(newWorkspace(folder), folder, files))
   const filter = { ...sourceFiles, 'deep/.gitattributes': '# x\n*.bin filter=lfs diff=lfs -text\n' }
   t.ok(/"deep\/.gitattributes" names a filter/.test((await refusal(filter)).message))
   const none: Record<string, string> = { ...sourceFiles }
@@ -270,28 +271,28 @@ test('a repository that is no plain source is refused', { skip }, async (t) => {
   git(repository, 'add', 'inner')
   git(repository, 'commit', '--quiet', '--message', 'two')
   const bundle = await bundled(folder, { tag: 'git', repository, name: null })
-  const sub = await errorOf(() => openSource(shopIn(folder), bundle, null))
+  const sub = await catchError(() => openSource(newWorkspace(folder), bundle, null))
   t.ok(/"inner" is a submodule/.test(sub.message), sub.message)
 
   const bytes = readFileSync(await bundled(folder, { tag: 'git', repository, name: 'v1' }))
   bytes[bytes.length - 40]! ^= 1
   writeFileSync(join(folder, 'damaged'), bytes)
-  const damaged = await errorOf(() => openSource(shopIn(folder), join(folder, 'damaged'), null))
+  const damaged = await catchError(() => openSource(newWorkspace(folder), join(folder, 'damaged'), null))
   t.is(damaged.code, 'CANNOT_BUILD')
   writeFileSync(join(folder, 'no bundle'), 'hello')
-  const text = await errorOf(() => openSource(shopIn(folder), join(folder, 'no bundle'), null))
+  const text = await catchError(() => openSource(newWorkspace(folder), join(folder, 'no bundle'), null))
   t.is(text.code, 'CANNOT_BUILD')
-  const missing = await errorOf(() => bundled(folder, { tag: 'git', repository, name: 'v9' }))
+  const missing = await catchError(() => bundled(folder, { tag: 'git', repository, name: 'v9' }))
   t.alike([missing.code, missing.message], ['USAGE', `${repository} has no tag "v9" to bundle`])
   t.is(
-    (await errorOf(() => bundled(folder, { tag: 'git', repository: folder, name: null }))).code,
+    (await catchError(() => bundled(folder, { tag: 'git', repository: folder, name: null }))).code,
     'USAGE'
   )
 })
 
-test('what a build leaves so that nobody could remove it is removed', { skip }, async (t) => {
+test('cleanup removes unreadable and deeply nested build output', { skip }, async (t) => {
   const folder = await t.tmp()
-  const shop = shopIn(folder)
+  const workspace = newWorkspace(folder)
   const deep = `const fs = require('fs')
 fs.mkdirSync('shut/in', { recursive: true })
 fs.chmodSync('shut', 0)
@@ -300,14 +301,14 @@ for (let i = 0; i < 60; i++) {
   process.chdir('x'.repeat(200))
 }
 `
-  const source = await opened(shop, folder, { ...sourceFiles, 'build.js': deep })
-  const { message } = await errorOf(() => buildSource(shop, source))
+  const source = await opened(workspace, folder, { ...sourceFiles, 'build.js': deep })
+  const { message } = await catchError(() => buildSource(workspace, source))
   t.ok(message.includes('it is not there'), message)
-  await closeWorkshop(shop)
-  t.absent(existsSync(shop.folder))
+  await closeWorkshop(workspace)
+  t.absent(existsSync(workspace.folder))
 })
 
-test('nothing of a repository is run when it is bundled or opened', { skip }, async (t) => {
+test('bundling and opening run no repository hooks or filters', { skip }, async (t) => {
   const folder = await t.tmp()
   const repository = join(folder, 'repository')
   const marker = join(folder, 'ran')
@@ -327,21 +328,21 @@ test('nothing of a repository is run when it is bundled or opened', { skip }, as
     writeFileSync(join(repository, '.git/hooks', name), hook, { mode: 0o755 })
   }
   git(repository, 'config', 'core.fsmonitor', join(repository, '.git/hooks/pre-commit'))
-  const shop = shopIn(folder)
+  const workspace = newWorkspace(folder)
   const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
-  const source = await openSource(shop, bundle, null)
+  const source = await openSource(workspace, bundle, null)
   t.is(readFileSync(join(source.checkout.tree, 'id.js'), 'utf8'), '$Id$\n', 'bytes as committed')
   t.is(readFileSync(join(source.checkout.tree, 'build.js'), 'utf8'), buildScript)
   t.absent(existsSync(marker))
 })
 
-test('without git nothing is opened', { skip: jail === null }, async (t) => {
+test('a missing git is CANNOT_BUILD', { skip: jail === null }, async (t) => {
   const folder = await t.tmp()
   writeFileSync(join(folder, 'bundle'), '# v2 git bundle\n')
-  const shop = { ...shopIn(folder), git: 'git-that-is-not-here' }
-  const error = await errorOf(() => openSource(shop, join(folder, 'bundle'), null))
+  const workspace = { ...newWorkspace(folder), git: 'git-that-is-not-here' }
+  const error = await catchError(() => openSource(workspace, join(folder, 'bundle'), null))
   t.alike([error.code, error.message], ['CANNOT_BUILD', 'git is not on this machine'])
   const from = { tag: 'folder', folder } as const
   const options = { file: join(folder, 'b'), scratch: join(folder, 's'), git: 'no-such-git' }
-  t.is((await errorOf(() => makeBundle(from, options))).code, 'CANNOT_BUILD')
+  t.is((await catchError(() => makeBundle(from, options))).code, 'CANNOT_BUILD')
 })

@@ -1,3 +1,4 @@
+/** The example Python and shell clients of the control protocol, and socket inheritance. */
 import { spawnSync } from 'node:child_process'
 import { once } from 'node:events'
 import { cp, writeFile } from 'node:fs/promises'
@@ -8,7 +9,7 @@ import { startTime } from '../../lib/host/launcher/pids.ts'
 import { ask, startLoad } from './load.ts'
 import { later, Rig } from './rig.ts'
 
-const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
+const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 const hasPython = spawnSync('python3', ['--version']).status === 0
 
 async function open(t: TestContext): Promise<Rig> {
@@ -17,14 +18,14 @@ async function open(t: TestContext): Promise<Rig> {
   return rig
 }
 
-async function client(rig: Rig, release: string, start: readonly string[]): Promise<void> {
+async function installClient(rig: Rig, release: string, start: readonly string[]): Promise<void> {
   const probe = { alive: 0.1, http: undefined, expect: undefined }
   const change = { start, health: { probe, watchdog: 0 } }
   await rig.install(release, 'steady', change)
   await cp(resolve('fixtures/clients'), rig.home.tree(release), { recursive: true })
 }
 
-/** Parameters as the node lays them for an app. */
+/** Writes a parameters file in the node's format. */
 async function paramsFile(
   t: TestContext,
   values: readonly (readonly [string, string | number])[]
@@ -35,18 +36,18 @@ async function paramsFile(
 }
 
 test(
-  'a client of twenty lines in Python hands over without a loss',
+  'the Python client hands over without losing a request',
   { skip: !hasPython },
   async (t) => {
     const rig = await open(t)
-    for (const release of [one, two]) {
-      await client(rig, release, ['python3', 'python.py', release.charAt(0)])
+    for (const release of [v1, v2]) {
+      await installClient(rig, release, ['python3', 'python.py', release.charAt(0)])
     }
-    await rig.serve('a', one)
+    await rig.serve('a', v1)
     const port = await rig.port()
     for (;;) if ((await ask(port).catch(String)) === '1') break
     const load = startLoad(port, 10)
-    await rig.overlap('b', two)
+    await rig.overlap('b', v2)
     await load.answered('2')
     await rig.do({ tag: 'end', slot: 'a', drain: true })
     await rig.told('ended', 'a')
@@ -59,10 +60,10 @@ test(
   }
 )
 
-test('a client in plain sh is put in charge, released and drained', async (t) => {
+test('the shell client is activated, released and drained', async (t) => {
   const rig = await open(t)
-  await client(rig, one, ['sh', 'shell.sh'])
-  await rig.start('a', one)
+  await installClient(rig, v1, ['sh', 'shell.sh'])
+  await rig.start('a', v1)
   await rig.told('healthy', 'a')
   await rig.do({ tag: 'release', slot: 'a' })
   await rig.told('released', 'a')
@@ -77,13 +78,13 @@ test('a client in plain sh is put in charge, released and drained', async (t) =>
   t.is(startTime(pid), null)
 })
 
-test('clients in sh and Python know which eras are in force', async (t) => {
+test('the shell and Python clients track active eras', async (t) => {
   const rig = await open(t)
   const starts = [['sh', 'shell.sh'], ...(hasPython ? [['python3', 'python.py']] : [])]
   for (const [index, start] of starts.entries()) {
-    const release = index === 0 ? one : two
+    const release = index === 0 ? v1 : v2
     const slot = index === 0 ? 'a' : 'b'
-    await client(rig, release, start)
+    await installClient(rig, release, start)
     await writeFile(join(rig.home.path, 'eras'), 'active mesh-1\nannounced mesh-2\n')
     await rig.start(slot, release)
     await rig.told('healthy', slot)
@@ -98,22 +99,22 @@ test('clients in sh and Python know which eras are in force', async (t) => {
   t.pass(`${starts.length} clients`)
 })
 
-test('a killed launcher leaves nothing, and the next one binds the same port', async (t) => {
+test('a new launcher stops orphans of a killed one and binds the same port', async (t) => {
   const folder = await t.tmp()
   const rig = await Rig.open(folder)
-  await rig.install(one, 'steady')
-  await rig.serve('a', one)
+  await rig.install(v1, 'steady')
+  await rig.serve('a', v1)
   const [port, pid] = [await rig.port(), await rig.pid('a')]
   await rig.disconnect()
   rig.launcher.kill('SIGKILL')
   await once(rig.launcher, 'exit')
-  t.ok(startTime(pid) !== null, 'the app does not notice at once')
+  t.ok(startTime(pid) !== null, 'the app outlives the launcher')
   const next = await Rig.open(folder)
   t.teardown(async () => await next.close())
-  t.is(startTime(pid), null, 'its stray is ended before anything starts')
+  t.is(startTime(pid), null, 'the orphan is stopped first')
   const listen = [{ name: 'http', default: `127.0.0.1:${port}`, spares: 4 }]
-  await next.install(one, 'steady', { listen })
-  await next.serve('a', one)
+  await next.install(v1, 'steady', { listen })
+  await next.serve('a', v1)
   t.is(await next.port(), port)
   t.is(await ask(port), 'steady')
 })
@@ -132,13 +133,13 @@ os.environ.update(LISTEN_FDS="1", LISTEN_FDNAMES="http", LISTEN_PID=str(os.getpi
 print(s.getsockname()[1], file=open(sys.argv[1], "w"), flush=True)
 os.execv(sys.argv[2], sys.argv[2:])
 `
-    const note = join(folder, 'port')
-    const rig = await Rig.open(folder, ['python3', '-c', parent, note])
+    const portFile = join(folder, 'port')
+    const rig = await Rig.open(folder, ['python3', '-c', parent, portFile])
     t.teardown(async () => await rig.close())
-    await rig.install(one, 'steady')
-    await rig.serve('a', one)
-    const { stdout } = spawnSync('cat', [note], { encoding: 'utf8' })
-    t.is(await rig.port(), Number(stdout), 'whatever address the app would have')
+    await rig.install(v1, 'steady')
+    await rig.serve('a', v1)
+    const { stdout } = spawnSync('cat', [portFile], { encoding: 'utf8' })
+    t.is(await rig.port(), Number(stdout), 'the inherited socket overrides the address')
     t.is(await ask(Number(stdout)), 'steady')
   }
 )

@@ -1,3 +1,4 @@
+/** Reuse of verified files through hard links, reflinks or copies. */
 import { chmod, readFile, stat, writeFile } from 'node:fs/promises'
 import test from 'brittle'
 import { packTree } from '../../lib/artifact/pack.ts'
@@ -12,7 +13,7 @@ async function verified(top: string, mode: number): Promise<string> {
   return path
 }
 
-test('a verified file gets a second name, or shares its blocks', async (t) => {
+test('a read-only file is hard-linked or reflinked', async (t) => {
   const top = await t.tmp()
   const from = await verified(top, 0o444)
   await realDisk().clone(`${top}/one`, from, 0o444)
@@ -25,7 +26,7 @@ test('a verified file gets a second name, or shares its blocks', async (t) => {
   t.is(await readFile(from, 'utf8'), 'content', 'removing one name leaves the other')
 })
 
-test('another executable bit, a writable file, and links switched off make a copy', async (t) => {
+test('a file is copied if its mode differs, it is writable or links are off', async (t) => {
   const top = await t.tmp()
   const plain = await verified(top, 0o444)
   const writable = await verified(top, 0o644)
@@ -41,10 +42,10 @@ test('another executable bit, a writable file, and links switched off make a cop
     t.not(found.ino, (await stat(from)).ino, path)
     t.is(found.mode & 0o777, mode)
   }
-  t.is((await stat(plain)).mode & 0o777, 0o444, 'the first one keeps its mode')
+  t.is((await stat(plain)).mode & 0o777, 0o444, 'the source keeps its mode')
 })
 
-test('what is there already is not replaced, what is missing is told', async (t) => {
+test('an existing target or a missing source is an error', async (t) => {
   const top = await t.tmp()
   const from = await verified(top, 0o444)
   await writeFile(`${top}/there`, 'mine')
@@ -53,7 +54,7 @@ test('what is there already is not replaced, what is missing is told', async (t)
   t.is(await codeOf(realDisk().clone(`${top}/new`, `${top}/none`, 0o444)), 'INTERNAL')
 })
 
-test('a tree made beside its predecessor writes only what changed', async (t) => {
+test('a tree unpacked next to its predecessor shares no changed file', async (t) => {
   const top = await t.tmp()
   const before = { 'bin/app': { exec: 'old program' }, 'lib/same.js': 'same', tool: { exec: 'x' } }
   const old = await packFolder(await writeTree(`${top}/from-1`, before))
@@ -68,8 +69,8 @@ test('a tree made beside its predecessor writes only what changed', async (t) =>
   const [one, two] = [await inode('1/lib/same.js'), await inode('2/lib/same.js')]
   t.comment(one === two ? 'linked' : 'blocks shared')
   t.not(await inode('2/bin/app'), await inode('1/bin/app'))
-  t.not(await inode('2/tool'), await inode('1/tool'), "the bit is the inode's")
-  // The older version can go without harm to the newer one.
+  t.not(await inode('2/tool'), await inode('1/tool'), 'a different mode needs its own inode')
+  // Removing the old version must not affect the new one.
   await disk.remove(`${top}/1`)
   t.alike((await packTree(disk, `${top}/2`)).treeDigest, now.artifact.treeDigest)
 })

@@ -1,3 +1,4 @@
+/** A minimal daemon for deployment tests, and the fixture releases it installs. */
 import { cp, mkdir } from 'node:fs/promises'
 import { resolve } from 'node:path'
 import { bytesOf, encodeManifest, treeDigest } from '../../lib/artifact/manifest.ts'
@@ -56,15 +57,15 @@ const folders: Readonly<Record<AppName, string>> = {
   sluggish: 'fixtures/apps/sluggish'
 }
 
-/** A release that a test lays out by itself. */
+/** A release whose folder the test provides. */
 export interface Laid {
   readonly folder: string
   readonly kind: 'params' | 'code'
-  /** It is watched at least so long: a slow machine needs time to see that it fails. */
+  /** Minimum trial length, so that a slow machine has time to see a failure. */
   readonly trialMs?: number
 }
 
-/** The loop around machine and state in its smallest form: bytes come from `fixtures/apps`. */
+/** Connects the cutover state machine to a real deployer. Fetches copy from `fixtures/apps`. */
 export class Conductor {
   readonly machine: Machine
   readonly reports: Report[] = []
@@ -72,8 +73,8 @@ export class Conductor {
   state: State | null = null
   readonly #log: Log
   readonly #root: string
-  readonly #laid: ReadonlyMap<string, Laid>
-  #turn: Promise<void> = Promise.resolve()
+  readonly #customReleases: ReadonlyMap<string, Laid>
+  #queue: Promise<void> = Promise.resolve()
   #timer: NodeJS.Timeout | null = null
   #watchers = new Set<() => void>()
 
@@ -81,7 +82,7 @@ export class Conductor {
     this.machine = machine
     this.#log = log
     this.#root = root
-    this.#laid = laid
+    this.#customReleases = laid
   }
 
   static async open(
@@ -91,9 +92,9 @@ export class Conductor {
       readonly user?: AppUser | null
       readonly crashAfter?: string
       readonly onLost?: () => void
-      /** What the machine says of its work. */
+      /** Receives the deployer's log. */
       readonly log?: Log
-      /** By release name, beside those of `fixtures/apps`. */
+      /** Releases in addition to the fixtures, by name. */
       readonly laid?: ReadonlyMap<string, Laid>
     } = {}
   ): Promise<Conductor> {
@@ -102,7 +103,7 @@ export class Conductor {
     const facts = new Map(await allFacts(root))
     for (const [name, { folder, kind, trialMs = 0 }] of laid) {
       const deadlines = { startMs: 60_000, trialMs }
-      facts.set(name, { ...(await factsOf(folder)), kind, deadlines })
+      facts.set(name, { ...(await scanRelease(folder)), kind, deadlines })
     }
     const machine = new Machine(realClock(), realDisk(), log, {
       home,
@@ -114,17 +115,17 @@ export class Conductor {
       onLost: options.onLost ?? (() => undefined)
     })
     await machine.ready()
-    const conductor = new Conductor(machine, log, root, laid)
-    await conductor.#take(machine.recovered)
-    machine.onEvent((event) => conductor.tell(event))
-    return conductor
+    const daemon = new Conductor(machine, log, root, laid)
+    await daemon.#applyStep(machine.recovered)
+    machine.onEvent((event) => daemon.tell(event))
+    return daemon
   }
 
   tell(event: Event): void {
-    this.#turn = this.#next(this.#turn, event)
+    this.#queue = this.#next(this.#queue, event)
   }
 
-  /** Installs or upgrades to an app, as far as giving it its turn. */
+  /** Starts an install or upgrade and returns once it has left `waiting`. */
   async upgrade(name: AppName): Promise<void> {
     await this.upgradeTo(releases[name])
   }
@@ -132,7 +133,7 @@ export class Conductor {
   async upgradeTo(release: string): Promise<void> {
     this.tell({ tag: 'want', release, kind: 'code' })
     await this.until(({ op }) => op?.release === release && op.state === 'waiting')
-    // Nobody gets a turn while an old process still ends.
+    // A cutover cannot begin while an old process is still stopping.
     await this.until(({ slots, pointer }) => {
       const used = [slots.a, slots.b].filter((slot) => slot !== null).length
       return used <= (pointer === null ? 0 : 1)
@@ -144,13 +145,13 @@ export class Conductor {
   /** Resolves when the state satisfies `condition`. */
   async until(condition: (state: State) => boolean): Promise<State> {
     return await new Promise((done) => {
-      const look = (): void => {
+      const check = (): void => {
         if (this.state === null || !condition(this.state)) return
-        this.#watchers.delete(look)
+        this.#watchers.delete(check)
         done(this.state)
       }
-      this.#watchers.add(look)
-      look()
+      this.#watchers.add(check)
+      check()
     })
   }
 
@@ -168,14 +169,14 @@ export class Conductor {
       this.ignored.push(event)
       this.#log('event-ignored', { event: JSON.stringify(event) })
     }
-    await this.#take(result)
+    await this.#applyStep(result)
   }
 
-  async #take({ state, lines, commands }: Step): Promise<void> {
+  async #applyStep({ state, lines, commands }: Step): Promise<void> {
     await this.machine.append(lines, state)
     this.state = state
     for (const command of commands) if (!this.machine.perform(command)) this.#perform(command)
-    for (const look of this.#watchers) look()
+    for (const check of this.#watchers) check()
     if (this.#timer !== null) clearTimeout(this.#timer)
     const due = dueMs(state)
     if (due === null) return
@@ -190,7 +191,7 @@ export class Conductor {
 
   async #fetch(op: number, release: string): Promise<void> {
     const name = (Object.keys(releases) as AppName[]).find((app) => releases[app] === release)
-    const folder = this.#laid.get(release)?.folder ?? folders[name ?? 'good']
+    const folder = this.#customReleases.get(release)?.folder ?? folders[name ?? 'good']
     const work = this.machine.home.work(op)
     await mkdir(work, { recursive: true })
     await cp(resolve(this.#root, folder), work, { recursive: true })
@@ -201,12 +202,12 @@ export class Conductor {
 async function allFacts(root: string): Promise<ReadonlyMap<string, ReleaseFacts>> {
   const facts = new Map<string, ReleaseFacts>()
   for (const name of Object.keys(releases) as AppName[]) {
-    facts.set(releases[name], await factsOf(resolve(root, folders[name])))
+    facts.set(releases[name], await scanRelease(resolve(root, folders[name])))
   }
   return facts
 }
 
-async function factsOf(folder: string): Promise<ReleaseFacts> {
+async function scanRelease(folder: string): Promise<ReleaseFacts> {
   const manifest = await scanTree(realDisk(), folder)
   return {
     platform: 'linux-x64',

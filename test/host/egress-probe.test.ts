@@ -1,3 +1,4 @@
+/** Programs that attempt outbound connections must run only in an isolated namespace. */
 import { spawnSync } from 'node:child_process'
 import { copyFileSync } from 'node:fs'
 import { fileURLToPath } from 'node:url'

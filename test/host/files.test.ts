@@ -1,3 +1,4 @@
+/** Host building blocks: disk, journal file, home, probes and run specs. */
 import { chmod, mkdir, symlink } from 'node:fs/promises'
 import { createServer } from 'node:http'
 import { once } from 'node:events'
@@ -20,7 +21,7 @@ import { decodeOtaJson } from '../../lib/records/ota-json/decode.ts'
 const release = 'a'.repeat(52)
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 
-test('a missing file is a value, an existing one is never created twice', async (t) => {
+test('a missing file reads as null, and create never overwrites', async (t) => {
   const disk = realDisk()
   const folder = await t.tmp()
   t.is(await disk.read(join(folder, 'none')), null)
@@ -35,7 +36,7 @@ test('a missing file is a value, an existing one is never created twice', async 
   t.is(toText(await disk.readAt(join(folder, 'x'), 1, 9)), 'ne')
 })
 
-test('two replacements of one file take turns, and nothing is left beside it', async (t) => {
+test('concurrent durable writes are serialized and leave no temporary file', async (t) => {
   const disk = realDisk()
   const path = join(await t.tmp(), 'file')
   const texts = Array.from({ length: 8 }, (_, i) => `text ${i}`)
@@ -44,7 +45,7 @@ test('two replacements of one file take turns, and nothing is left beside it', a
   t.alike(await disk.list(join(path, '..')), ['file'])
 })
 
-test('a read-only version folder can be removed, by us only', async (t) => {
+test('a read-only version folder can be removed', async (t) => {
   const disk = realDisk()
   const folder = join(await t.tmp(), 'v')
   await disk.makeFolder(join(folder, 'deep'))
@@ -56,16 +57,16 @@ test('a read-only version folder can be removed, by us only', async (t) => {
   await disk.remove(folder)
 })
 
-test('dice stay in their range and fill what they are given', (t) => {
-  const dice = realDice()
+test('the random source stays in range and fills buffers', (t) => {
+  const random = realDice()
   for (let i = 0; i < 100; i++) {
-    const value = dice.next()
+    const value = random.next()
     if (!(value >= 0 && value < 1)) t.fail(`rolled ${value}`)
   }
-  t.ok(dice.fill(alloc(64)).some((byte) => byte > 0))
+  t.ok(random.fill(alloc(64)).some((byte) => byte > 0))
 })
 
-test('a full disk costs the reserve and not the journal line (S75)', async (t) => {
+test('on a full disk the reserve is freed to write the journal line (S75)', async (t) => {
   const folder = await t.tmp()
   const real = realDisk()
   let failures = 1
@@ -88,10 +89,10 @@ test('a full disk costs the reserve and not the journal line (S75)', async (t) =
   t.is(again.fault, null)
   failures = 2
   await t.exception(journal.append([{ tag: 'hold', on: false }]), /disk is full/)
-  t.is((await JournalFile.open(real, folder, () => 5)).lines.length, 1, 'no half line stays')
+  t.is((await JournalFile.open(real, folder, () => 5)).lines.length, 1, 'no partial line remains')
 })
 
-test('notes of any length survive a restart, a torn one leaves the one before', async (t) => {
+test('long notes survive a restart, and a torn note keeps the previous value', async (t) => {
   const folder = await t.tmp()
   const disk = realDisk()
   const journal = await JournalFile.open(disk, folder, () => 5)
@@ -123,7 +124,7 @@ test('a home others may write is refused (NO_PERMISSION), a full one too (NO_SPA
   await t.exception(home.preflight({ bytes: 1, entries: 2 ** 52 }), /the disk has \d+ left/)
 })
 
-test('probes take the expected answer for yes and everything else for no (S89)', async (t) => {
+test('a probe passes only on the expected result (S89)', async (t) => {
   const server = createServer((request, response) => {
     response.statusCode = request.url === '/ok' ? 200 : 500
     response.end()
@@ -135,22 +136,22 @@ test('probes take the expected answer for yes and everything else for no (S89)',
   const port = typeof bound === 'object' && bound !== null ? bound.port : 0
   const clock = realClock()
   const addresses = { http: `127.0.0.1:${port}`, dead: '127.0.0.1:1' }
-  const at = { cwd: '/', env: {}, addresses, startedMs: clock.steadyMs() }
-  const ask = async (probe: Parameters<typeof probeFailure>[1]): Promise<boolean> =>
-    (await probeFailure(clock, probe, at, 2_000)) === null
-  t.ok(await ask({ tag: 'http', listen: 'http', path: '/ok', expect: 200 }))
-  t.absent(await ask({ tag: 'http', listen: 'http', path: '/bad', expect: 200 }))
-  t.absent(await ask({ tag: 'http', listen: 'dead', path: '/ok', expect: 200 }))
-  t.absent(await ask({ tag: 'http', listen: 'nowhere', path: '/ok', expect: 200 }))
-  t.ok(await ask({ tag: 'tcp', listen: 'http' }))
-  t.absent(await ask({ tag: 'tcp', listen: 'dead' }))
-  t.ok(await ask({ tag: 'command', run: ['/bin/true'] }))
+  const context = { cwd: '/', env: {}, addresses, startedMs: clock.steadyMs() }
+  const passes = async (probe: Parameters<typeof probeFailure>[1]): Promise<boolean> =>
+    (await probeFailure(clock, probe, context, 2_000)) === null
+  t.ok(await passes({ tag: 'http', listen: 'http', path: '/ok', expect: 200 }))
+  t.absent(await passes({ tag: 'http', listen: 'http', path: '/bad', expect: 200 }))
+  t.absent(await passes({ tag: 'http', listen: 'dead', path: '/ok', expect: 200 }))
+  t.absent(await passes({ tag: 'http', listen: 'nowhere', path: '/ok', expect: 200 }))
+  t.ok(await passes({ tag: 'tcp', listen: 'http' }))
+  t.absent(await passes({ tag: 'tcp', listen: 'dead' }))
+  t.ok(await passes({ tag: 'command', run: ['/bin/true'] }))
   for (const code of [1, 64, 75, 126, 127, 255]) {
-    t.absent(await ask({ tag: 'command', run: ['/bin/sh', '-c', `exit ${code}`] }))
+    t.absent(await passes({ tag: 'command', run: ['/bin/sh', '-c', `exit ${code}`] }))
   }
-  t.absent(await ask({ tag: 'command', run: ['/bin/sh', '-c', 'kill -9 $$'] }))
-  t.absent(await ask({ tag: 'command', run: ['/no/such/program'] }))
-  t.absent(await ask({ tag: 'alive', aliveMs: 60_000 }))
+  t.absent(await passes({ tag: 'command', run: ['/bin/sh', '-c', 'kill -9 $$'] }))
+  t.absent(await passes({ tag: 'command', run: ['/no/such/program'] }))
+  t.absent(await passes({ tag: 'alive', aliveMs: 60_000 }))
 })
 
 function ota(change: object): ReturnType<typeof decodeOtaJson> {
@@ -169,7 +170,7 @@ function ota(change: object): ReturnType<typeof decodeOtaJson> {
 const spec = (change: object, local: LocalApp = noLocalApp) =>
   makeRunSpec({ release, ota: ota(change) }, local, facts)
 
-test('what the operator set stands beside the release, the stricter wins', async (t) => {
+test('operator settings are merged with the release, and the stricter wins', async (t) => {
   const local: LocalApp = {
     ...noLocalApp,
     command: ['node', 'other.js', '${PORT}'],
@@ -178,13 +179,13 @@ test('what the operator set stands beside the release, the stricter wins', async
     handover: 'exclusive',
     startTimeoutMs: 1_000
   }
-  const made = spec({ env: { MODE: 'theirs', MORE: '1' } }, local)
-  t.alike(made.argv, local.command)
-  t.ok(made.overridden)
-  t.alike(made.env, { MODE: 'mine', MORE: '1' })
-  t.is(made.listen[0]?.address, '127.0.0.1:9000')
-  t.is(made.handover, 'exclusive')
-  t.is(made.startTimeoutMs, 1_000)
+  const merged = spec({ env: { MODE: 'theirs', MORE: '1' } }, local)
+  t.alike(merged.argv, local.command)
+  t.ok(merged.overridden)
+  t.alike(merged.env, { MODE: 'mine', MORE: '1' })
+  t.is(merged.listen[0]?.address, '127.0.0.1:9000')
+  t.is(merged.handover, 'exclusive')
+  t.is(merged.startTimeoutMs, 1_000)
   const never = spec(
     { handover: { class: 'exclusive', proxy: 'bytes' } },
     { ...noLocalApp, handover: 'overlap' }
@@ -193,10 +194,10 @@ test('what the operator set stands beside the release, the stricter wins', async
   await t.exception(() => spec({}, { ...noLocalApp, env: { LD_PRELOAD: 'x' } }), /reserved/)
 })
 
-test('a child sees an allow-list and its own places, nothing of the daemon', (t) => {
+test('an app gets an allow-listed environment and its own paths', (t) => {
   process.env['OTA_NODE_SECRET'] = 'x'
-  const places = { tree: '/h/t', state: '/h/s', config: '/h/c', tmp: '/h/tmp', params: '/h/p' }
-  const order = spawnOrder(spec({}), '0-1', places)
+  const paths = { tree: '/h/t', state: '/h/s', config: '/h/c', tmp: '/h/tmp', params: '/h/p' }
+  const order = spawnOrder(spec({}), '0-1', paths)
   t.alike(order.argv, ['node', 'main.js', '/h/s', '${PORT}'])
   t.is(order.env['HOME'], '/h/s')
   t.is(order.env['OTA_RELEASE'], release)
@@ -205,7 +206,7 @@ test('a child sees an allow-list and its own places, nothing of the daemon', (t)
   delete process.env['OTA_NODE_SECRET']
 })
 
-test('what this machine is not or cannot do makes a release not eligible', async (t) => {
+test('unmet requirements make a release ineligible', async (t) => {
   for (const requires of [
     { os: ['darwin'] },
     { arch: ['arm64'] },

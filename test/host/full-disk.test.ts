@@ -1,4 +1,4 @@
-// S75 for the launcher: whatever the disk refuses, the app runs, and is started again.
+// S75 for the launcher: the app keeps running and restarting on a full disk.
 import { execFileSync } from 'node:child_process'
 import { closeSync, mkdirSync, openSync, writeSync } from 'node:fs'
 import { join } from 'node:path'
@@ -16,9 +16,9 @@ const daemon = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 function smallDisk(t: TestContext, folder: string): string | null {
   const home = join(folder, 'home')
   mkdirSync(home, { mode: 0o700 })
-  const how = ['-t', 'tmpfs', '-o', 'size=80m,mode=700', 'tmpfs', home]
+  const mountArgs = ['-t', 'tmpfs', '-o', 'size=80m,mode=700', 'tmpfs', home]
   try {
-    execFileSync('mount', how, { stdio: 'ignore' })
+    execFileSync('mount', mountArgs, { stdio: 'ignore' })
   } catch {
     skipTest(t, 'no file system can be mounted here')
     return null
@@ -27,18 +27,18 @@ function smallDisk(t: TestContext, folder: string): string | null {
   return home
 }
 
-/** Takes every block, and each one that gets free, as a log that grows does. */
+/** Fills the disk and keeps consuming any space that is freed. */
 function fillUp(t: TestContext, home: string): void {
   const file = openSync(join(home, 'filler'), 'a')
-  const take = (size: number): void => {
+  const fill = (size: number): void => {
     try {
       for (;;) if (writeSync(file, new Uint8Array(size)) < size) return
     } catch (error) {
       if (!(error instanceof Error && 'code' in error && error.code === 'ENOSPC')) throw error
     }
   }
-  take(1_048_576)
-  const timer = setInterval(() => take(4_096), 1)
+  fill(1_048_576)
+  const timer = setInterval(() => fill(4_096), 1)
   t.teardown(
     () => {
       clearInterval(timer)
@@ -80,14 +80,14 @@ test('S75 a full disk ends neither launcher nor app', { timeout: 180_000 }, asyn
 
   process.kill(await otherPid(home, 'daemon', null), 'SIGKILL')
   while ((await first.machine.view()).daemonStarts === starts) await later(20)
-  t.is(await ask(port), 'good', 'a daemon that cannot be noted is started all the same')
+  t.is(await ask(port), 'good', 'the daemon restarts without a pid file')
   process.kill(pid, 'SIGKILL')
   for (;;) {
     const now = (await first.machine.view()).slots[routed ?? 'a']
     if (now?.status === 'up' && now.pid !== pid) break
     await later(20)
   }
-  t.is(await ask(port), 'good', 'and so is the app')
+  t.is(await ask(port), 'good', 'the app restarts too')
   await first.close()
   await launcher.stop()
 

@@ -1,3 +1,4 @@
+/** The HTTP proxy that holds requests during an exclusive handover. */
 import { once } from 'node:events'
 import { Agent, createServer, request, type RequestListener } from 'node:http'
 import * as net from 'node:net'
@@ -13,7 +14,7 @@ function portOf(server: net.Server): number {
   return typeof at === 'object' && at !== null ? at.port : 0
 }
 
-async function app(t: TestContext, listener: RequestListener): Promise<number> {
+async function startApp(t: TestContext, listener: RequestListener): Promise<number> {
   const server = createServer(listener).listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => {
@@ -23,18 +24,18 @@ async function app(t: TestContext, listener: RequestListener): Promise<number> {
   return portOf(server)
 }
 
-async function proxy(
+async function startProxy(
   t: TestContext,
   bounds: HoldBounds = usualBounds
 ): Promise<{ proxy: HoldProxy; port: number; server: net.Server }> {
-  const made = new HoldProxy(bounds)
-  const server = made.serve('http').listen(0, '127.0.0.1')
+  const instance = new HoldProxy(bounds)
+  const server = instance.serve('http').listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => {
     server.closeAllConnections()
     server.close()
   })
-  return { proxy: made, port: portOf(server), server }
+  return { proxy: instance, port: portOf(server), server }
 }
 
 interface Answer {
@@ -43,7 +44,7 @@ interface Answer {
   readonly retryAfter: string | undefined
 }
 
-interface Sent {
+interface RequestOptions {
   readonly method: string
   readonly body: string
   readonly agent: Agent | false
@@ -51,7 +52,7 @@ interface Sent {
 
 async function send(
   port: number,
-  { method = 'GET', body = '', agent = false }: Partial<Sent> = {}
+  { method = 'GET', body = '', agent = false }: Partial<RequestOptions> = {}
 ): Promise<Answer> {
   return await new Promise((resolve, reject) => {
     const asked = request({ port, method, agent, host: '127.0.0.1' }, (response) => {
@@ -66,9 +67,9 @@ async function send(
   })
 }
 
-test('requests wait while nobody serves, and go to the next one whole', async (t) => {
+test('held requests reach the next version intact', async (t) => {
   const seen: string[] = []
-  const next = await app(t, (asked, response) => {
+  const next = await startApp(t, (asked, response) => {
     let text = ''
     asked.setEncoding('utf8').on('data', (part: string) => (text += part))
     asked.on('end', () => {
@@ -76,77 +77,77 @@ test('requests wait while nobody serves, and go to the next one whole', async (t
       response.setHeader('x-own', 'kept').end(`next ${asked.method} ${text.length}`)
     })
   })
-  const first = await app(t, (_, response) => response.end('first'))
-  const { proxy: held, port } = await proxy(t)
+  const first = await startApp(t, (_, response) => response.end('first'))
+  const { proxy: holdProxy, port } = await startProxy(t)
   const agent = new Agent({ keepAlive: true, maxSockets: 1 })
   t.teardown(() => agent.destroy())
-  held.flow({ key: 'a', ports: { http: first } })
+  holdProxy.flow({ key: 'a', ports: { http: first } })
   t.is((await send(port, { agent })).body, 'first')
-  await held.hold(1_000)
+  await holdProxy.hold(1_000)
   const kept = send(port, { agent, method: 'POST', body: 'one' })
   const large = send(port, { method: 'POST', body: 'x'.repeat(300_000) })
-  while (held.counts.held < 2) await later(5)
-  held.flow({ key: 'b', ports: { http: next } })
+  while (holdProxy.counts.held < 2) await later(5)
+  holdProxy.flow({ key: 'b', ports: { http: next } })
   t.is((await kept).body, 'next POST 3')
   t.is((await large).body, 'next POST 300000')
   t.ok(seen.includes('one'))
-  t.is(held.counts.lost, 0)
+  t.is(holdProxy.counts.lost, 0)
 })
 
-test('over a bound a request is turned away at once, or after its time, and counts', async (t) => {
-  const { proxy: held, port } = await proxy(t, { requests: 2, bytes: 10_000, ms: 1_500 })
+test('requests over the count, size or time limit get 503 and are counted', async (t) => {
+  const { proxy: holdProxy, port } = await startProxy(t, { requests: 2, bytes: 10_000, ms: 1_500 })
   const waiting = [send(port), send(port)]
-  while (held.counts.held < 2) await later(5)
+  while (holdProxy.counts.held < 2) await later(5)
   const third = await send(port)
   t.is(third.status, 503)
   t.is(third.retryAfter, '1')
-  for (const one of await Promise.all(waiting)) t.is(one.status, 503, 'its time is over')
+  for (const one of await Promise.all(waiting)) t.is(one.status, 503, 'timed out')
   const big = await send(port, { method: 'POST', body: 'x'.repeat(20_000) })
   t.is(big.status, 503, 'bytes')
-  t.alike(held.counts, { passed: 0, held: 2, lost: 4, turnedAway: 4 })
+  t.alike(holdProxy.counts, { passed: 0, held: 2, lost: 4, turnedAway: 4 })
 })
 
-test('how long a request may wait is said by the program that serves', async (t) => {
-  const next = await app(t, (_, response) => response.end('next'))
-  const { proxy: held, port } = await proxy(t, { requests: 9, bytes: 10_000, ms: 1 })
+test('the hold timeout is configurable', async (t) => {
+  const next = await startApp(t, (_, response) => response.end('next'))
+  const { proxy: holdProxy, port } = await startProxy(t, { requests: 9, bytes: 10_000, ms: 1 })
   t.is((await send(port)).status, 503)
-  held.patienceMs = 600_000
+  holdProxy.patienceMs = 600_000
   const waits = send(port)
-  while (held.counts.held < 2) await later(5)
-  held.flow({ key: 'a', ports: { http: next } })
+  while (holdProxy.counts.held < 2) await later(5)
+  holdProxy.flow({ key: 'a', ports: { http: next } })
   t.is((await waits).body, 'next')
   t.alike([0, 30_000, 1e9, 'x'].map(waitOf), [10_000, 30_000, 60_000, undefined])
 })
 
-test('what was sent to a process that dies is not sent again', async (t) => {
+test('a request sent to a process that dies is not retried', async (t) => {
   let asked = 0
-  const dying = await app(t, (incoming) => {
+  const dying = await startApp(t, (incoming) => {
     asked++
     incoming.socket.destroy()
   })
-  const other = await app(t, (_, response) => response.end('other'))
-  const { proxy: held, port } = await proxy(t)
-  held.flow({ key: 'a', ports: { http: dying } })
+  const other = await startApp(t, (_, response) => response.end('other'))
+  const { proxy: holdProxy, port } = await startProxy(t)
+  holdProxy.flow({ key: 'a', ports: { http: dying } })
   t.is((await send(port, { method: 'POST', body: 'pay' })).status, 502)
   t.is(asked, 1)
-  t.is(held.counts.lost, 1)
-  held.flow({ key: 'b', ports: { http: other } })
+  t.is(holdProxy.counts.lost, 1)
+  holdProxy.flow({ key: 'b', ports: { http: other } })
   t.is((await send(port)).body, 'other')
 })
 
-test('a process that cannot be reached got no byte: another one may have it', async (t) => {
-  const nobody = await reservePort()
-  const next = await app(t, (_, response) => response.end('next'))
-  const { proxy: held, port, server } = await proxy(t)
-  held.flow({ key: 'a', ports: { http: nobody } })
+test('a request whose connect failed is retried on the next process', async (t) => {
+  const closedPort = await reservePort()
+  const next = await startApp(t, (_, response) => response.end('next'))
+  const { proxy: holdProxy, port, server } = await startProxy(t)
+  holdProxy.flow({ key: 'a', ports: { http: closedPort } })
   const asked = send(port)
   await once(server, 'request')
-  held.flow({ key: 'b', ports: { http: next } })
+  holdProxy.flow({ key: 'b', ports: { http: next } })
   t.is((await asked).body, 'next')
-  t.is(held.counts.lost, 0)
+  t.is(holdProxy.counts.lost, 0)
 })
 
-test('a WebSocket passes both ways, and waits for its beginning like a request', async (t) => {
+test('a WebSocket upgrade is held, then relayed both ways', async (t) => {
   const server = createServer()
   server.on('upgrade', (_incoming, socket) => {
     socket.write('HTTP/1.1 101 Switching Protocols\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
@@ -155,21 +156,21 @@ test('a WebSocket passes both ways, and waits for its beginning like a request',
   server.listen(0, '127.0.0.1')
   await once(server, 'listening')
   t.teardown(() => server.close())
-  const { proxy: held, port } = await proxy(t)
+  const { proxy: holdProxy, port } = await startProxy(t)
   const client = net.connect(port, '127.0.0.1')
   const all: string[] = []
   client.setEncoding('latin1').on('data', (part: string) => all.push(part))
   client.write('GET / HTTP/1.1\r\nhost: x\r\nupgrade: x\r\nconnection: upgrade\r\n\r\n')
-  while (held.counts.held === 0) await later(5)
-  held.flow({ key: 'a', ports: { http: portOf(server) } })
+  while (holdProxy.counts.held === 0) await later(5)
+  holdProxy.flow({ key: 'a', ports: { http: portOf(server) } })
   while (!all.join('').includes('101')) await later(10)
   client.write('echo')
   while (!all.join('').includes('echo')) await later(10)
-  t.is(await held.drain('a', 100), 1, 'cut off at the end of a drain, and counted')
+  t.is(await holdProxy.drain('a', 100), 1, 'cut off at the end of a drain, and counted')
   await once(client, 'close')
 })
 
-test('an exclusive hand-over behind the holding process loses no request', async (t) => {
+test('an exclusive handover behind the hold proxy loses no request', async (t) => {
   const rig = await Rig.open(await t.tmp())
   t.teardown(async () => await rig.close())
   const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
@@ -192,7 +193,7 @@ test('an exclusive hand-over behind the holding process loses no request', async
   t.comment(`${load.sent()} requests, ${[...load.answers].join(' ')}`)
   t.is(load.lost(), 0)
   t.ok((load.answers.get('1') ?? 0) > 0 && (load.answers.get('2') ?? 0) > 0)
-  // The holding process tells of itself a moment later.
+  // The proxy process reports its counters with a delay.
   while (((await rig.view()).hold?.held ?? 0) === 0) await later(20)
   t.is((await rig.view()).hold?.lost, 0)
 })

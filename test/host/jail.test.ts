@@ -1,3 +1,4 @@
+/** Isolation and resource limits of the sandbox, for each available backend. */
 import { spawn } from 'node:child_process'
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer, type Server } from 'node:net'
@@ -19,12 +20,12 @@ const limits = {
   processes: 64
 }
 
-const found = [
+const jails = [
   await findJail({ kinds: ['bwrap'] }),
   await findJail({ kinds: ['unshare'] })
 ].flatMap((one) => (one.tag === 'jail' ? [one.jail] : []))
-/** Containers and hardened kernels permit no namespaces: there is nothing to try then. */
-const skip = found.length === 0
+/** Containers and hardened kernels may not allow namespaces. */
+const skip = jails.length === 0
 
 async function inJail(jail: Jail, job: Partial<JailJob>): Promise<JailEnd> {
   const base = { cwd: '/tmp', readOnly: [], writable: [], env: new Map(), limits, argv: [] }
@@ -37,15 +38,15 @@ async function shell(jail: Jail, script: string, more: Partial<JailJob> = {}): P
 }
 
 test('a jail shows a read-only system, its own folders and nothing else', { skip }, async (t) => {
-  for (const jail of found) {
+  for (const jail of jails) {
     const folder = await t.tmp()
     for (const name of ['shown', 'work']) mkdirSync(join(folder, name))
     writeFileSync(join(folder, 'shown/a b'), 'read me')
     writeFileSync(join(folder, 'secret'), 'key', { mode: 0o644 })
     const readOnly = [{ path: join(folder, 'shown'), at: '/shown' }]
     const writable = [{ path: join(folder, 'work'), at: '/work' }]
-    const places = { readOnly, writable, cwd: '/work' }
-    const listed = await shell(jail, 'ls /; pwd; cat "/shown/a b"; echo done > made', places)
+    const mounts = { readOnly, writable, cwd: '/work' }
+    const listed = await shell(jail, 'ls /; pwd; cat "/shown/a b"; echo done > made', mounts)
     t.alike(
       listed.split('\n').filter((name) => ['home', 'root', 'var', 'sys', 'run'].includes(name)),
       [],
@@ -67,7 +68,7 @@ test('a jail shows a read-only system, its own folders and nothing else', { skip
     ]
     process.env['OTA_TEST_SECRET'] = 'secret'
     for (const script of tried) {
-      const { exit } = await inJail(jail, { argv: ['sh', '-c', script], ...places })
+      const { exit } = await inJail(jail, { argv: ['sh', '-c', script], ...mounts })
       t.ok(exit !== 0, `${jail.kind}: ${script}`)
     }
     delete process.env['OTA_TEST_SECRET']
@@ -84,22 +85,22 @@ test(
     const port = await listening(server)
     process.env['OTA_TEST_SECRET'] = 'secret'
     try {
-      for (const jail of found) {
+      for (const jail of jails) {
         const connect = `require('net').connect(${port}, '127.0.0.1')
         .on('connect', () => console.log('in')).on('error', (e) => console.log(e.code))`
-        const said = await inJail(jail, { argv: ['node', '-e', connect] })
-        t.ok(/^E[A-Z]+$/m.test(toText(said.output)), 'the connection fails')
+        const result = await inJail(jail, { argv: ['node', '-e', connect] })
+        t.ok(/^E[A-Z]+$/m.test(toText(result.output)), 'the connection fails')
         t.ok(isIsolated(await shell(jail, 'cat /proc/net/dev')), 'no interface leads outside')
         const env = await shell(jail, 'env', { env: new Map([['GIVEN', 'a=b c']]) })
         const names = env.split('\n').map((line) => line.split('=')[0])
-        const given = ['', 'GIVEN', 'PATH', 'PWD']
-        t.alike(new Set(names), new Set(given), 'the shell adds PWD')
+        const expected = ['', 'GIVEN', 'PATH', 'PWD']
+        t.alike(new Set(names), new Set(expected), 'the shell adds PWD')
         t.ok(env.includes('GIVEN=a=b c'))
-        const who = await shell(
+        const identity = await shell(
           jail,
           'id -u; ls -1 /proc | grep -c "^[0-9]"; ls /proc/self/fd | wc -l'
         )
-        const [uid, processes, files] = who.split('\n').map(Number)
+        const [uid, processes, files] = identity.split('\n').map(Number)
         t.is(uid, 65_534)
         t.ok((processes ?? 99) < 10, `${processes} processes are seen`)
         t.ok((files ?? 99) <= 5, `${files} files are open`)
@@ -117,13 +118,13 @@ async function listening(server: Server): Promise<number> {
   return typeof address === 'object' && address !== null ? address.port : 0
 }
 
-test('a program ends as it ended, and what it started ends with it', { skip }, async (t) => {
-  for (const jail of found) {
+test('a jail reports the exit status and kills remaining children', { skip }, async (t) => {
+  for (const jail of jails) {
     const seven = await inJail(jail, { argv: ['sh', '-c', 'echo out; echo err >&2; exit 7'] })
     t.alike([seven.exit, seven.signal, toText(seven.stdout)], [7, null, 'out\n'])
     t.ok(toText(seven.output).includes('err\n'))
-    const shot = await inJail(jail, { argv: ['sh', '-c', 'kill -9 $$'] })
-    t.alike([shot.exit, shot.signal], [null, 'SIGKILL'])
+    const killed = await inJail(jail, { argv: ['sh', '-c', 'kill -9 $$'] })
+    t.alike([killed.exit, killed.signal], [null, 'SIGKILL'])
     t.is((await inJail(jail, { argv: ['no-such-program'] })).exit, 127)
     const left = await inJail(jail, {
       argv: ['sh', '-c', 'sleep 1000 & setsid sleep 1000 & exit 0']
@@ -132,8 +133,8 @@ test('a program ends as it ended, and what it started ends with it', { skip }, a
   }
 })
 
-test('a program that hangs, forks for ever or fills anything is stopped', { skip }, async (t) => {
-  for (const jail of found) {
+test('time, process, output, memory and file limits are enforced', { skip }, async (t) => {
+  for (const jail of jails) {
     const hung = await inJail(jail, {
       argv: ['sh', '-c', 'trap "" TERM INT; setsid sleep 1000 & sleep 1000'],
       limits: { ...limits, timeMs: 500 }
@@ -150,11 +151,11 @@ test('a program that hangs, forks for ever or fills anything is stopped', { skip
     })
     t.alike([loud.overflowed, loud.output.byteLength, loud.exit], [true, 100_000, null])
     const greedy = ['node', '-e', 'Buffer.alloc(900e6, 1); console.log("got it")']
-    const eaten = await inJail(jail, {
+    const overMemory = await inJail(jail, {
       argv: greedy,
       limits: { ...limits, memoryBytes: 512 * MIB }
     })
-    t.ok(eaten.exit !== 0 && !toText(eaten.output).includes('got it'), 'memory')
+    t.ok(overMemory.exit !== 0 && !toText(overMemory.output).includes('got it'), 'memory')
     const disk = await inJail(jail, { argv: ['sh', '-c', 'head -c 20000000 /dev/zero > /tmp/x'] })
     t.ok(disk.exit !== 0, 'tmp and files are bounded')
     const work = await t.tmp()
@@ -167,24 +168,24 @@ test('a program that hangs, forks for ever or fills anything is stopped', { skip
   }
 })
 
-test('what others of its user run takes no process from a jail', { skip }, async (t) => {
+test('other processes of the same user do not count against a jail', { skip }, async (t) => {
   const isRoot = process.getuid?.() === 0
   const many = 'for i in $(seq 100); do sleep 1000 & done; echo all; wait'
   const user = isRoot ? { uid: 65_534, gid: 65_534 } : {}
-  const crowd = spawn('sh', ['-c', many], {
+  const others = spawn('sh', ['-c', many], {
     ...user,
     detached: true,
     stdio: ['ignore', 'pipe', 'ignore']
   })
   try {
-    await new Promise((resolve) => crowd.stdout.once('data', resolve))
-    for (const jail of found) {
+    await new Promise((resolve) => others.stdout.once('data', resolve))
+    for (const jail of jails) {
       if (isRoot) {
         const { countsApart, ...shared } = jail
         const argv = ['cat', '/proc/self/limits']
-        const said = await inJail(shared, { argv, limits: { ...limits, processes: 2_000 } })
-        const most = /^Max processes +(\d+)/m.exec(toText(said.output))?.[1]
-        t.ok(Number(most) >= 2_100, `${most} where all of them count`)
+        const result = await inJail(shared, { argv, limits: { ...limits, processes: 2_000 } })
+        const max = /^Max processes +(\d+)/m.exec(toText(result.output))?.[1]
+        t.ok(Number(max) >= 2_100, `shared limit is ${max}`)
         if (countsApart !== true) continue
       }
       const argv = ['node', '-e', 'console.log("begun")']
@@ -192,12 +193,12 @@ test('what others of its user run takes no process from a jail', { skip }, async
       t.alike([exit, toText(output)], [0, 'begun\n'], jail.kind)
     }
   } finally {
-    process.kill(-(crowd.pid ?? 0), 'SIGKILL')
+    process.kill(-(others.pid ?? 0), 'SIGKILL')
   }
 })
 
-test('a jail dies with whoever started it', { skip }, async (t) => {
-  for (const { kind } of found) {
+test('a jail dies with its parent process', { skip }, async (t) => {
+  for (const { kind } of jails) {
     const work = await t.tmp()
     const finder = new URL('../../lib/host/jail/jail.js', import.meta.url).href
     const runner = new URL('../../lib/host/jail/jail.js', import.meta.url).href
@@ -212,14 +213,14 @@ test('a jail dies with whoever started it', { skip }, async (t) => {
     while (!existsSync(join(work, 'beat'))) await pause(20)
     child.kill('SIGKILL')
     await new Promise((resolve) => child.once('close', resolve))
-    // the signal travels from process to process; then nothing beats any more
+    // Wait for the signal to propagate and the heartbeat to stop.
     let before = ''
-    for (let same = 0, look = 0; same < 10 && look < 200; look++) {
+    for (let same = 0, poll = 0; same < 10 && poll < 200; poll++) {
       await pause(30)
       const beat = readFileSync(join(work, 'beat'), 'utf8')
       same = beat === before ? same + 1 : 0
       before = beat
-      if (look === 199) t.fail(`${kind}: it lives on`)
+      if (poll === 199) t.fail(`${kind}: still running`)
     }
     t.pass(kind)
   }
@@ -229,15 +230,15 @@ async function pause(ms: number): Promise<void> {
   await new Promise((resolve) => setTimeout(resolve, ms))
 }
 
-test('a jail that cannot be made is said, and nothing runs outside of one', async (t) => {
+test('a missing or ineffective jail is reported as unavailable', async (t) => {
   const none = await findJail({ path: '/nonexistent' })
   t.is(none.tag, 'none')
   t.ok(none.tag === 'none' && none.why.includes('unshare is not installed'))
-  // programs of these names that are no jail: they run what they are given, or fail
+  // Fake tools that fail, or run the command without isolation.
   const folder = await t.tmp()
   const log = join(folder, 'ran')
-  const says = 'echo not here; exit 1'
-  writeFileSync(join(folder, 'unshare'), `#!/bin/sh\ntouch ${log}\n${says}\n`, { mode: 0o755 })
+  const failScript = 'echo not here; exit 1'
+  writeFileSync(join(folder, 'unshare'), `#!/bin/sh\ntouch ${log}\n${failScript}\n`, { mode: 0o755 })
   writeFileSync(join(folder, 'setpriv'), '#!/bin/sh\nshift 2\nexec "$@"\n', { mode: 0o755 })
   const refused = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
   t.is(refused.tag === 'none' && refused.why, 'unshare: the jail cannot be made: not here')
@@ -247,16 +248,16 @@ test('a jail that cannot be made is said, and nothing runs outside of one', asyn
     '#!/bin/sh\nwhile [ "$1" != -- ]; do shift; done; shift; exec "$@"\n',
     { mode: 0o755 }
   )
-  const fooled = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
-  t.is(fooled.tag === 'none' && fooled.why, 'unshare: what runs in it is not kept apart')
+  const unisolated = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
+  t.is(unisolated.tag === 'none' && unisolated.why, 'unshare: what runs in it is not kept apart')
 })
 
 test('a jail fails if a folder to mount is missing', { skip }, async (t) => {
-  const jail = found[0]!
+  const jail = jails[0]!
   const folder = await t.tmp()
   try {
     await inJail(jail, { argv: ['true'], readOnly: [{ path: join(folder, 'no'), at: '/no' }] })
-    t.fail('a jail without what it shall show')
+    t.fail('expected an error')
   } catch (error) {
     t.ok(isOtaError(error, 'CANNOT_BUILD'))
   }

@@ -1,3 +1,4 @@
+/** Kills the daemon at each step of an upgrade under a real launcher. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readFile } from 'node:fs/promises'
@@ -12,7 +13,7 @@ import { onLines, sendLine } from '../../lib/host/launcher/lines.ts'
 import { decodePointer } from '../../lib/records/pointer.ts'
 import { releases } from './conductor.ts'
 
-/** All edges of an upgrade that goes well. */
+/** The edges of a successful upgrade. */
 const edges = '1 2 3 4 6 7 13 14 15 16 17 18'.split(' ')
 
 test('a daemon killed after every kind of edge ends upgraded, the app untouched', async (t) => {
@@ -38,7 +39,7 @@ test('a daemon killed after every kind of edge ends upgraded, the app untouched'
   let pids = new Set<number>()
   for (;;) {
     await new Promise((resolve) => setTimeout(resolve, 20))
-    const view = await look(path)
+    const view = await queryLauncher(path)
     for (const slot of [view?.slots.a, view?.slots.b]) {
       if (slot?.release === releases.good && slot.pid !== null) pids.add(slot.pid)
       if (slot?.release === releases.better && slot.pid !== null) pid = slot.pid
@@ -47,11 +48,11 @@ test('a daemon killed after every kind of edge ends upgraded, the app untouched'
     if (bytes === null) pids = new Set()
     const pointer = bytes === null ? null : decodePointer(bytes)
     const isOver = pointer?.release === releases.better && pointer.phase === 'committed'
-    const left = (await realNames(join(path, 'run'))).filter((name) => name.startsWith('crashed-'))
-    if (isOver && left.length === edges.length) break
+    const crashMarkers = (await listFolder(join(path, 'run'))).filter((name) => name.startsWith('crashed-'))
+    if (isOver && crashMarkers.length === edges.length) break
   }
-  t.ok(pids.size <= 1, 'the version in charge kept its process through every kill')
-  const { slots, routed } = (await look(path)) ?? { slots: { a: null, b: null }, routed: 'a' }
+  t.ok(pids.size <= 1, 'the active version kept its process through every kill')
+  const { slots, routed } = (await queryLauncher(path)) ?? { slots: { a: null, b: null }, routed: 'a' }
   t.is(slots[routed ?? 'a']?.release, releases.better)
   t.is(slots[routed ?? 'a']?.pid, pid)
   t.ok((await readFile(join(path, 'journal'), 'utf8')).length > 0)
@@ -60,11 +61,11 @@ test('a daemon killed after every kind of edge ends upgraded, the app untouched'
   t.is(code, 0)
 })
 
-async function realNames(folder: string): Promise<readonly string[]> {
+async function listFolder(folder: string): Promise<readonly string[]> {
   return await realDisk().list(folder)
 }
 
-async function look(path: string): Promise<LauncherView | null> {
+async function queryLauncher(path: string): Promise<LauncherView | null> {
   return await new Promise((resolve) => {
     const socket = connect(socketPath(join(path, 'run'), 'launcher.sock'))
     socket.on('error', () => resolve(null))

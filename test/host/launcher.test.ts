@@ -1,3 +1,4 @@
+/** Upgrades, rollbacks, home locking and orphan cleanup with a real launcher. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdir, readdir, readFile } from 'node:fs/promises'
@@ -70,7 +71,7 @@ test('the same tree released again is an upgrade like any other', async (t) => {
   t.not((await conductor.machine.view()).slots[after.live]?.pid, pid, 'by another process')
 })
 
-test('a version that crashes a moment after it was healthy is taken back', async (t) => {
+test('a version that crashes soon after becoming healthy is rolled back', async (t) => {
   const { path } = await home(t)
   const conductor = await open(t, path)
   await conductor.upgrade('good')
@@ -88,9 +89,9 @@ test('a version that crashes a moment after it was healthy is taken back', async
   t.is(slots[routed ?? 'b']?.pid, before, 'the old process was never stopped')
 })
 
-test('an armed launcher takes back without a daemon', async (t) => {
+test('an armed launcher rolls back without a daemon', async (t) => {
   const { path } = await home(t)
-  // The same program again: an upgrade like any other. Its trial is long, however busy we are.
+  // The same app, with a warm period long enough for a busy machine.
   const folder = join(await t.tmp(), 'again')
   await makeTree(folder, 'good', { handover: { warm: 60 } })
   const again = 'y'.repeat(52)
@@ -108,7 +109,7 @@ test('an armed launcher takes back without a daemon', async (t) => {
   const pid = slots.b?.pid
   if (pid === null || pid === undefined) throw new Error('nothing runs in slot b')
   process.kill(pid, 'SIGKILL')
-  // What the dead process had accepted is lost; what comes after it is not.
+  // Requests that the killed process had accepted are lost, so retry.
   for (;;) if ((await ask(port).catch(String)) === 'good' && !isUp(pid)) break
   const second = await Conductor.open(path, { laid })
   t.teardown(async () => await second.close(), { order: 1 })
@@ -128,7 +129,7 @@ test('a second launcher and a second daemon of one home are refused (LOCKED)', a
   t.is(code, 1)
 })
 
-test('of launchers that start at the same moment one has the home', async (t) => {
+test('exactly one of several concurrent launchers locks the home', async (t) => {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
   const script = fileURLToPath(new URL('./launch.js', import.meta.url))
@@ -146,14 +147,14 @@ test('of launchers that start at the same moment one has the home', async (t) =>
     }
   })
   const [winner] = left
-  if (winner === undefined) return t.fail('somebody has the home')
+  if (winner === undefined) return t.fail('no launcher got the lock')
   winner.removeAllListeners('exit')
   const ended = once(winner, 'exit')
   winner.kill('SIGTERM')
-  t.is((await ended)[0], 0, 'the one that has it ends when it is told to')
+  t.is((await ended)[0], 0, 'the winner exits cleanly on SIGTERM')
 })
 
-test('a public port that is taken is a host cause, not the release', async (t) => {
+test('a port in use is blamed on the host', async (t) => {
   const { path } = await home(t)
   const server = createServer()
   server.listen(0, '127.0.0.1')
@@ -171,7 +172,7 @@ test('a public port that is taken is a host cause, not the release', async (t) =
   t.is(state.pointer, null)
 })
 
-test('processes that a killed launcher left behind are ended before anything starts', async (t) => {
+test('orphans of a killed launcher are stopped at the next start', async (t) => {
   const path = join(await t.tmp(), 'home')
   await mkdir(path, { mode: 0o700 })
   const daemon = [
@@ -189,14 +190,14 @@ test('processes that a killed launcher left behind are ended before anything sta
   )
   const pids = join(path, 'run', 'pids')
   for (;;) if ((await names(pids)).some((name) => name === 'a' || name === 'b')) break
-  const noted = await Promise.all((await names(pids)).map(async (name) => await pidIn(pids, name)))
+  const recorded = await Promise.all((await names(pids)).map(async (name) => await readPid(pids, name)))
   child.kill('SIGKILL')
   await once(child, 'exit')
-  t.ok(noted.length >= 2)
+  t.ok(recorded.length >= 2)
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop())
-  for (const pid of noted) t.absent(isUp(pid), `process ${pid} is gone`)
+  for (const pid of recorded) t.absent(isUp(pid), `process ${pid} is gone`)
 })
 
 async function names(folder: string): Promise<readonly string[]> {
@@ -204,15 +205,15 @@ async function names(folder: string): Promise<readonly string[]> {
   return await readdir(folder).catch(() => [])
 }
 
-async function pidIn(folder: string, name: string): Promise<number> {
+async function readPid(folder: string, name: string): Promise<number> {
   let text = ''
-  // a note is there for a moment before its one line is
+  // A pid file is briefly empty after creation.
   while (text === '') text = await readFile(join(folder, name), 'utf8')
-  const noted: unknown = JSON.parse(text)
-  return Number(Object.entries(noted ?? {}).find(([key]) => key === 'pid')?.[1])
+  const recorded: unknown = JSON.parse(text)
+  return Number(Object.entries(recorded ?? {}).find(([key]) => key === 'pid')?.[1])
 }
 
-/** A process that ended and was not yet collected by its parent has ended. */
+/** Treats zombies as stopped. */
 function isUp(pid: number): boolean {
   return startTime(pid) !== null
 }

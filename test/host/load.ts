@@ -1,43 +1,40 @@
+/** HTTP load generator that counts lost requests. */
 import { Agent, get } from 'node:http'
 
 export interface Load {
   readonly sent: () => number
   readonly lost: () => number
-  /** Answers by body. */
+  /** Response counts by body. */
   readonly answers: ReadonlyMap<string, number>
-  /** Settles once this body has come. */
+  /** Resolves once this body has been received. */
   answered(body: string): Promise<void>
   stop(): Promise<void>
 }
 
 /**
- * How long a kept connection may rest before its client lets it go: half of the shortest linger of
- * the apps here. Nobody can promise anything to a client that uses one again at the very moment at
- * which its server, after the linger, closes it (docs/node.md).
+ * Idle timeout for keep-alive connections: half the shortest linger of the fixture apps. It avoids
+ * the inherent race of reusing a connection just as the server closes it.
  */
-const restMs = 100
+const idleTimeoutMs = 100
 
-/**
- * Steady requests to a port, half of them on fresh connections and half on kept ones, or all of
- * them on fresh ones.
- */
-export function startLoad(port: number, everyMs = 10, keeps = true): Load {
-  const kept = new Agent({ keepAlive: true, maxSockets: 4, scheduling: 'fifo', timeout: restMs })
+/** Sends requests at a steady rate. With `keepAlive`, every second one reuses a connection. */
+export function startLoad(port: number, everyMs = 10, keepAlive = true): Load {
+  const keepAliveAgent = new Agent({ keepAlive: true, maxSockets: 4, scheduling: 'fifo', timeout: idleTimeoutMs })
   const answers = new Map<string, number>()
   const open = new Set<Promise<void>>()
   const awaited = new Map<string, () => void>()
   let [sent, lost] = [0, 0]
   const timer = setInterval(() => {
     sent++
-    const agent = keeps && sent % 2 === 0 ? kept : false
-    const one = ask(port, agent).then(
+    const agent = keepAlive && sent % 2 === 0 ? keepAliveAgent : false
+    const request = ask(port, agent).then(
       (body) => {
         answers.set(body, (answers.get(body) ?? 0) + 1)
         awaited.get(body)?.()
       },
       () => void lost++
     )
-    const tracked = one.finally(() => open.delete(tracked))
+    const tracked = request.finally(() => open.delete(tracked))
     open.add(tracked)
   }, everyMs)
   return {
@@ -51,7 +48,7 @@ export function startLoad(port: number, everyMs = 10, keeps = true): Load {
     async stop() {
       clearInterval(timer)
       await Promise.all(open)
-      kept.destroy()
+      keepAliveAgent.destroy()
     }
   }
 }

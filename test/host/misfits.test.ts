@@ -6,31 +6,30 @@ import { Conductor, releases, type AppName } from './conductor.ts'
 import { ask, home, upgraded } from './state-live.ts'
 
 /**
- * Apps that misbehave, each in one way (`fixtures/apps`), beside one that serves: each ends on the
- * version before, for a reason of its own name, on real processes and without a network.
+ * Upgrades to faulty fixture apps. Each must end on the previous version with a specific reason.
  */
-interface Misfit {
+interface FaultyApp {
   readonly app: AppName
   readonly what: string
   readonly reason: Reason
-  /** What it comes after; `good` unless told. */
+  /** The previous version; `good` by default. */
   readonly after?: AppName
   readonly local?: Partial<LocalApp>
 }
 
-const quiet: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
-const jail = (await findJail()).tag === 'jail'
+const noShadow: LocalApp = { ...noLocalApp, shadow: 'off', phoneHome: 'off' }
+const hasJail = (await findJail()).tag === 'jail'
 
-const misfits: readonly Misfit[] = [
+const faultyApps: readonly FaultyApp[] = [
   { app: 'crashing', what: 'crashes at once', reason: 'exit' },
-  { app: 'exiting', what: 'ends with 0', reason: 'exit' },
+  { app: 'exiting', what: 'exits with 0', reason: 'exit' },
   { app: 'sluggish', what: 'is not ready in time', reason: 'start-timeout' },
   { app: 'hanging', what: 'hangs', reason: 'health' },
-  { app: 'leaking', what: 'leaks until it is ended at its limit', reason: 'over-limit' },
-  { app: 'late', what: 'crashes when nobody stands warm beside it any more', reason: 'crash-loop' }
+  { app: 'leaking', what: 'exceeds its memory limit', reason: 'over-limit' },
+  { app: 'late', what: 'crashes after the warm period', reason: 'crash-loop' }
 ]
 
-const jailed: readonly Misfit[] = [
+const jailed: readonly FaultyApp[] = [
   {
     app: 'phoning',
     what: 'phones home',
@@ -39,57 +38,57 @@ const jailed: readonly Misfit[] = [
   },
   {
     app: 'stubborn',
-    what: 'refuses to end',
+    what: 'refuses to stop',
     reason: 'stop-timeout',
     local: { shadow: 'require' }
   },
   { app: 'lossy', what: 'loses a kind of its state', reason: 'kind-lost', after: 'stateful1' }
 ]
 
-async function misbehaves(t: TestContext, misfit: Misfit): Promise<void> {
-  const { app, reason, after = 'good', local = {} } = misfit
+async function expectRejected(t: TestContext, faulty: FaultyApp): Promise<void> {
+  const { app, reason, after = 'good', local = {} } = faulty
   const path = await home(t)
-  const conductor = await Conductor.open(path, { local: { ...quiet, ...local } })
+  const conductor = await Conductor.open(path, { local: { ...noShadow, ...local } })
   t.teardown(async () => await conductor.close(), { order: 1 })
   t.is(await upgraded(conductor, after), after)
-  // A state with something in it to lose.
+  // Add data that the migration can lose.
   if (after === 'stateful1') for (const id of ['ada', 'bob']) await ask(conductor, `/${id}`, id)
   const before = await ask(conductor, '/healthz')
-  t.is(await upgraded(conductor, app), after, 'the version before is in charge')
+  t.is(await upgraded(conductor, app), after, 'the previous version is active')
   t.is(await ask(conductor, '/healthz'), before, 'and serves')
-  const ended = conductor.reports.at(-1)
-  t.is(ended?.release, releases[app])
-  t.is(ended?.reason, reason)
-  t.is(ended?.why, 'own', 'it counts against the release')
+  const report = conductor.reports.at(-1)
+  t.is(report?.release, releases[app])
+  t.is(report?.reason, reason)
+  t.is(report?.why, 'own', 'it counts against the release')
   const { quarantine } = await conductor.until(() => true)
   t.ok(
-    quarantine.some((one) => one.active && one.release === releases[app] && one.code === reason),
-    'and it is not tried again here'
+    quarantine.some((entry) => entry.active && entry.release === releases[app] && entry.code === reason),
+    'it is quarantined'
   )
 }
 
-for (const misfit of misfits) {
-  test(`S70 a version that ${misfit.what} is taken back`, { timeout: 240_000 }, async (t) => {
-    await misbehaves(t, misfit)
+for (const faulty of faultyApps) {
+  test(`S70 a version that ${faulty.what} is rolled back`, { timeout: 240_000 }, async (t) => {
+    await expectRejected(t, faulty)
   })
 }
 
-for (const misfit of jailed) {
-  const skip = jail ? undefined : { skip: true }
+for (const faulty of jailed) {
+  const skip = hasJail ? undefined : { skip: true }
   test(
-    `a version that ${misfit.what} never takes charge`,
+    `a version that ${faulty.what} never becomes active`,
     { timeout: 240_000, ...skip },
     async (t) => {
-      await misbehaves(t, misfit)
+      await expectRejected(t, faulty)
     }
   )
 }
 
 test(
-  'a version that refuses to end is ended, and another takes its place',
+  'a version that refuses to stop is killed and replaced',
   { timeout: 240_000 },
   async (t) => {
-    const conductor = await Conductor.open(await home(t), { local: quiet })
+    const conductor = await Conductor.open(await home(t), { local: noShadow })
     t.teardown(async () => await conductor.close(), { order: 1 })
     t.is(await upgraded(conductor, 'stubborn'), 'stubborn')
     t.is(await ask(conductor, '/'), 'stubborn')

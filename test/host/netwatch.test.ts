@@ -1,3 +1,4 @@
+/** Detection of a shadow's outbound connections, and the parsers behind it. */
 import { createServer, type Server } from 'node:net'
 import { chmodSync, mkdtempSync, rmSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,64 +13,64 @@ import { judgeSeen } from '../../lib/host/netwatch/verdict.ts'
 import { loadNative } from '../../lib/host/netwatch/native.ts'
 import { ShadowRoom, skip } from './shadows.ts'
 
-/** The package with the machine's own calls is optional: without it packets are only counted. */
+/** Without the optional native package, packets are only counted. */
 const noFull = skip || (await loadNative()) === null
 const hosts = { tcp: '192.0.2.7', udp: '192.0.2.8', ipv6: '[2001:db8::9]' }
-const asked = 'telemetry.example.test'
+const hostname = 'telemetry.example.test'
 
-const wanted: Readonly<Record<string, readonly string[]>> = {
+const expected: Readonly<Record<string, readonly string[]>> = {
   tcp: [`tcp ${hosts.tcp}:443`],
   udp: [`udp ${hosts.udp}:9000`],
-  dns: [`dns ${asked}`],
-  named: [`dns ${asked}`, `tcp ${asked}:443`],
+  dns: [`dns ${hostname}`],
+  named: [`dns ${hostname}`, `tcp ${hostname}:443`],
   ipv6: [`tcp ${hosts.ipv6}:443`],
   loopback: []
 }
 
 async function phone(
-  room: ShadowRoom,
+  fixture: ShadowRoom,
   kind: string,
   { env = {}, network = {} }: { env?: Record<string, string>; network?: object } = {}
 ): Promise<ReturnType<ShadowRoom['shadow']>> {
   const release = `phoning-${kind}`
   const local = { env: { PHONE_KIND: kind, ...env } }
-  // A name is asked for and answered before anybody is called: a busy machine needs its time.
+  // DNS resolution precedes the connection, so allow time on a busy machine.
   const ota = { network, shadow: { window: 3 } }
-  await room.install(release, { from: 'phoning', ota, local })
-  return await room.shadow(release)
+  await fixture.install(release, { from: 'phoning', ota, local })
+  return await fixture.shadow(release)
 }
 
 test(
-  'every way of phoning home is named, and loopback alone is none',
+  'each kind of outbound traffic is reported, and loopback is not',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
     const folder = await t.tmp()
-    const looks = Object.entries(wanted).map(async ([kind, names]) => {
-      const room = await ShadowRoom.open(join(folder, kind))
-      const { event, report } = await phone(room, kind)
+    const cases = Object.entries(expected).map(async ([kind, names]) => {
+      const fixture = await ShadowRoom.open(join(folder, kind))
+      const { event, report } = await phone(fixture, kind)
       t.alike(report?.unexpected.map(showDestination), names, kind)
       const passed = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' }
       const failed = { tag: 'failed', op: 1, reason: 'phone-home' }
       t.alike(event, names.length === 0 ? passed : failed)
       t.is(report?.phoneHome, names.length === 0 ? 'pass' : 'fail')
     })
-    await Promise.all(looks)
+    await Promise.all(cases)
   }
 )
 
 test(
-  'a socket of the machine that is tried is named, by its path or abstract name',
+  'an attempt on a host Unix socket is reported by path or abstract name',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const room = await ShadowRoom.open(await t.tmp())
-    // not below the temporary folder, which every jail has of its own
+    const fixture = await ShadowRoom.open(await t.tmp())
+    // Outside the temporary folder, because each jail has its own.
     const folder = mkdtempSync('/var/tmp/upswell-test-')
     chmodSync(folder, 0o755)
     const servers: Server[] = []
-    const heard: string[] = []
+    const reached: string[] = []
     const listen = async (path: string): Promise<void> => {
       const server = createServer((socket) => {
-        heard.push(path)
+        reached.push(path)
         socket.destroy()
       })
       await new Promise<void>((resolve) => server.listen(path, resolve))
@@ -78,13 +79,13 @@ test(
     try {
       await listen(join(folder, 'machine.sock'))
       await listen('\0upswell-test')
-      const path = await phone(room, 'unix', {
+      const path = await phone(fixture, 'unix', {
         env: { PHONE_TARGET: join(folder, 'machine.sock') }
       })
       t.alike(path.report?.unexpected.map(showDestination), [`unix ${folder}/machine.sock`])
-      const abstract = await phone(room, 'abstract', { env: { PHONE_TARGET: 'upswell-test' } })
+      const abstract = await phone(fixture, 'abstract', { env: { PHONE_TARGET: 'upswell-test' } })
       t.alike(abstract.report?.unexpected.map(showDestination), ['unix @upswell-test'])
-      t.alike(heard, [], 'none of the machine itself was reached')
+      t.alike(reached, [], 'no host socket was reached')
     } finally {
       for (const server of servers) server.close()
       rmSync(folder, { recursive: true })
@@ -93,53 +94,53 @@ test(
 )
 
 test(
-  'who phones later than at once is named as well',
+  'a delayed connection is reported',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const room = await ShadowRoom.open(await t.tmp())
-    const { report } = await phone(room, 'tcp', { env: { PHONE_DELAY: '700' } })
-    t.alike(report?.unexpected.map(showDestination), wanted['tcp'])
+    const fixture = await ShadowRoom.open(await t.tmp())
+    const { report } = await phone(fixture, 'tcp', { env: { PHONE_DELAY: '700' } })
+    t.alike(report?.unexpected.map(showDestination), expected['tcp'])
   }
 )
 
 test(
-  'what a release declares may be tried, and what the version before tried',
+  'destinations that are declared or used by the previous version are allowed',
   { skip: noFull, timeout: 180_000 },
   async (t) => {
-    const room = await ShadowRoom.open(await t.tmp())
+    const fixture = await ShadowRoom.open(await t.tmp())
     const declared = { expect: ['tcp:*.example.test:443'] }
-    const { report } = await phone(room, 'named', { network: declared })
+    const { report } = await phone(fixture, 'named', { network: declared })
     t.is(report?.phoneHome, 'pass')
     t.alike(report?.unexpected, [])
-    t.alike(report?.seen?.destinations.map(showDestination), wanted['named'], 'it is listed')
-    const other = await phone(room, 'named', { network: { expect: ['tcp:*.other.test:443'] } })
+    t.alike(report?.seen?.destinations.map(showDestination), expected['named'], 'it is listed')
+    const other = await phone(fixture, 'named', { network: { expect: ['tcp:*.other.test:443'] } })
     t.is(other.report?.phoneHome, 'fail', 'another name')
-    const from = await room.live('phoning-named', {})
+    const from = await fixture.live('phoning-named', {})
     const next = { from: 'phoning', local: { env: { PHONE_KIND: 'dns' } } }
-    await room.install('next', next)
-    const again = await room.shadow('next', { from })
+    await fixture.install('next', next)
+    const again = await fixture.shadow('next', { from })
     t.is(again.report?.phoneHome, 'pass', 'the version before asked for that name too')
-    t.is((await room.shadow('next')).report?.phoneHome, 'fail', 'nobody did at a first install')
+    t.is((await fixture.shadow('next')).report?.phoneHome, 'fail', 'a first install has no baseline')
   }
 )
 
 test(
-  'where packets are only counted, a number stands for the names',
+  'in counting mode the verdict follows the packet count',
   { skip, timeout: 180_000 },
   async (t) => {
     const folder = await t.tmp()
     const count = { watches: async () => await Promise.resolve('count' as const) }
-    const looks: readonly [string, object, string, string][] = [
+    const cases: readonly [string, object, string, string][] = [
       ['loopback', {}, 'pass', 'shadowed'],
       ['tcp', {}, 'fail', 'failed'],
       ['ipv6', {}, 'fail', 'failed'],
       ['udp', { expect: ['udp:dht'] }, 'unavailable', 'shadowed']
     ]
-    const done = looks.map(async ([kind, network, answer, tag]) => {
-      const room = await ShadowRoom.open(join(folder, kind))
+    const done = cases.map(async ([kind, network, answer, tag]) => {
+      const fixture = await ShadowRoom.open(join(folder, kind))
       const local = { env: { PHONE_KIND: kind } }
-      await room.install(kind, { from: 'phoning', ota: { network }, local })
-      const { event, report } = await room.shadow(kind, {}, count)
+      await fixture.install(kind, { from: 'phoning', ota: { network }, local })
+      const { event, report } = await fixture.shadow(kind, {}, count)
       t.is(report?.phoneHome, answer, kind)
       t.is(event?.tag, tag)
     })
@@ -151,8 +152,8 @@ const tcp = (host: string, port: number) => ({ proto: 'tcp', host, port }) as co
 const udp = (host: string, port: number) => ({ proto: 'udp', host, port }) as const
 const dns = (host: string) => ({ proto: 'dns', host, port: 0 }) as const
 
-test('a destination is matched by name, by address, by block, and by nothing else', (t) => {
-  const is = expects([
+test('destinations match by name, address or CIDR block', (t) => {
+  const matches = expects([
     'tcp:*.example.test:443',
     'udp:10.0.0.0/8:*',
     'tcp:[2001:db8::]/32:80',
@@ -177,15 +178,15 @@ test('a destination is matched by name, by address, by block, and by nothing els
     dns('example.test'),
     { proto: 'unix', host: '/run/x', port: 0 } as const
   ]
-  for (const one of yes) t.ok(is(one), showDestination(one))
-  for (const one of no) t.absent(is(one), showDestination(one))
+  for (const target of yes) t.ok(matches(target), showDestination(target))
+  for (const target of no) t.absent(matches(target), showDestination(target))
   const dht = expects(['udp:dht'])
   t.ok(dht(udp('192.0.2.53', 53)))
-  t.absent(dht(dns('anything.example')), 'a swarm declares the names it asks for')
+  t.absent(dht(dns('anything.example')), 'DNS names must be declared separately')
   t.absent(dht(tcp('192.0.2.53', 53)))
 })
 
-test('what was not seen whole is never passed, and a long list is cut and still fails', (t) => {
+test('an incomplete capture never passes, and a truncated list still fails', (t) => {
   const many = Array.from({ length: 70 }, (_, index) => {
     return { proto: 'tcp', host: `192.0.2.${index}`, port: 443 } as const
   })
@@ -203,7 +204,7 @@ test('what was not seen whole is never passed, and a long list is cut and still 
   t.is(judgeSeen({ ...count, packets: 0 }, [], []).answer, 'pass')
 })
 
-test('packets are read to their destination, and broken ones are none', (t) => {
+test('packets are parsed, and malformed ones yield null', (t) => {
   const v4 = Uint8Array.from([
     0x45, 0, 0, 40, 0, 0, 0, 0, 64, 6, 0, 0, 192, 0, 2, 1, 198, 51, 100, 2, 0x9c, 0x40, 0x01, 0xbb,
     0, 0, 0, 0, 0, 0, 0, 0, 0x50, 0x02, 0, 0, 0, 0, 0, 0
@@ -224,7 +225,7 @@ test('packets are read to their destination, and broken ones are none', (t) => {
   t.is(readPacket(Uint8Array.from([0x10, 1, 2])), null)
 })
 
-test('questions are read, answered, and nothing of a broken one is believed', (t) => {
+test('DNS queries are parsed and answered, and malformed ones rejected', (t) => {
   const name = [4, ...Buffer.from('Ab\n2'), 3, ...Buffer.from('org'), 0]
   const query = Uint8Array.from([1, 2, 1, 0, 0, 1, 0, 0, 0, 0, 0, 0, ...name, 0, 1, 0, 1])
   const question = readQuestion(query)
@@ -233,13 +234,13 @@ test('questions are read, answered, and nothing of a broken one is believed', (t
   if (question === null) return
   const answer = answerTo(query, question, [198, 18, 0, 1])
   t.alike([...answer.subarray(-4)], [198, 18, 0, 1])
-  t.is(readQuestion(answer), null, 'an answer is no question')
+  t.is(readQuestion(answer), null, 'a response is not a query')
   for (let length = 0; length < query.length; length++) {
     t.is(readQuestion(query.subarray(0, length)), null)
   }
 })
 
-test('packets without a way are read from the counters, or said to be unknown', (t) => {
+test('unroutable packets are read from the kernel counters', (t) => {
   const snmp = 'Ip: Forwarding OutNoRoutes Frags\nIp: 2 7 0\nIcmp: a\nIcmp: 1\n'
   t.is(noRoutes(snmp, 'Ip6OutNoRoutes                  \t3\n'), 10)
   t.is(noRoutes(snmp, ''), 7)
@@ -250,7 +251,7 @@ test('packets without a way are read from the counters, or said to be unknown', 
 const line = (flags: string, type: string, path: string): string =>
   `0000000000000000: 00000002 00000000 ${flags} ${type} 01 12345 ${path}`
 
-test('the sockets that listen on a machine are found in its table', (t) => {
+test('listening Unix sockets are parsed from the kernel table', (t) => {
   const table = [
     'Num       RefCount Protocol Flags    Type St Inode Path',
     line('00010000', '0001', '/run/docker.sock'),

@@ -1,4 +1,4 @@
-// A daemon that starts has to do before it can act on news, and they come all the same.
+// Launcher events that arrive before the daemon has finished starting.
 import { mkdir } from 'node:fs/promises'
 import { createServer as createApp } from 'node:http'
 import { createServer, type AddressInfo, type Socket } from 'node:net'
@@ -18,18 +18,18 @@ import { makeTree } from './rig.ts'
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.0' }
 const counts = { connections: 0, open: 0, lost: 0 }
 
-/** What a launcher says that runs one process of `release`. */
+/** The view of a launcher running one process of `release`. */
 function viewOf(release: string, port: number): LauncherView {
   const started = { release, tree: release, gen: '0-1', pid: 1, ports: { http: port } }
-  const life = { restart: true, exits: [], live: true, inc: 1, word: null, dropped: 0 }
-  const a = { ...started, ...life, status: 'up', level: 0 } as const
+  const runtime = { restart: true, exits: [], live: true, inc: 1, word: null, dropped: 0 }
+  const a = { ...started, ...runtime, status: 'up', level: 0 } as const
   const slots = { a, b: null }
   const traffic = { a: counts, b: counts }
   const rest = { routed: 'a', armed: null, listens: {}, traffic, refused: 0 } as const
   return { pid: 1, daemonStarts: 2, slots, ...rest }
 }
 
-test('news that come while a daemon starts are taken in their order', async (t) => {
+test('events received during startup are handled in order', async (t) => {
   const app = createApp((_, response) => response.end('ok')).listen(0, '127.0.0.1')
   t.teardown(() => app.close())
   await new Promise((resolve) => app.once('listening', resolve))
@@ -47,15 +47,15 @@ test('news that come while a daemon starts are taken in their order', async (t) 
   )
 
   let daemon: Socket | null = null
-  const tell = (event: LauncherEvent): void => {
+  const emit = (event: LauncherEvent): void => {
     if (daemon !== null) sendLine(daemon, event)
   }
   const launcher = createServer((socket) => {
     daemon = socket
     onLines(socket, ({ id }) => {
       sendLine(socket, { id, ok: true, ...viewOf('r', port) })
-      const how = { code: 1, signal: null, restarting: true, oom: null }
-      tell({ ev: 1, slot: 'a', what: 'exited', ...how })
+      const exit = { code: 1, signal: null, restarting: true, oom: null }
+      emit({ ev: 1, slot: 'a', what: 'exited', ...exit })
     })
   })
   t.teardown(() => launcher.close())
@@ -65,28 +65,28 @@ test('news that come while a daemon starts are taken in their order', async (t) 
 
   const disk = realDisk()
   const remove = disk.remove.bind(disk)
-  // The last thing it does before it is open.
+  // Removing snapshots is the last step of startup.
   disk.remove = async (name) => {
     await remove(name)
     if (name !== join(path, 'snapshots')) return
-    tell({ ev: 2, slot: 'a', what: 'started', pid: 2, ports: { http: port } })
-    // Long enough for the news to arrive; if they do not, this test shows less, and passes.
+    emit({ ev: 2, slot: 'a', what: 'started', pid: 2, ports: { http: port } })
+    // Give the event time to arrive. If it is late, the test passes but covers less.
     for (let turn = 0; turn < 20; turn++) await new Promise((resolve) => setImmediate(resolve))
   }
-  const machine = new Machine(realClock(), disk, () => undefined, {
+  const deployer = new Machine(realClock(), disk, () => undefined, {
     home: path,
     local: () => noLocalApp,
     facts,
     release: () => null,
     onLost: () => undefined
   })
-  t.teardown(async () => await machine.close(), { order: -1 })
-  await machine.ready()
+  t.teardown(async () => await deployer.close(), { order: -1 })
+  await deployer.ready()
   const tags: Event['tag'][] = []
   await new Promise<void>((resolve) => {
-    machine.onEvent(({ tag }) => {
+    deployer.onEvent(({ tag }) => {
       tags.push(tag)
-      // One that was well before its exit has to be asked anew.
+      // Health must be probed again after an exit.
       if (tag === 'healthy' && tags.includes('exited')) resolve()
     })
   })

@@ -1,3 +1,4 @@
+/** The launcher with apps that hang, flood or ignore the control protocol. */
 import { statSync, readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -5,24 +6,24 @@ import { startTime } from '../../lib/host/launcher/pids.ts'
 import { ask } from './load.ts'
 import { later, Rig, type Change } from './rig.ts'
 
-const [one, two] = ['1'.repeat(52), '2'.repeat(52)]
+const [v1, v2] = ['1'.repeat(52), '2'.repeat(52)]
 
-async function rig(t: TestContext): Promise<Rig> {
+async function openRig(t: TestContext): Promise<Rig> {
   const opened = await Rig.open(await t.tmp())
   t.teardown(async () => await opened.close())
   return opened
 }
 
-/** Version `one` in charge, and the app that misbehaves installed as `two`. */
-async function beside(t: TestContext, way: string, change: Change = {}): Promise<Rig> {
-  const opened = await rig(t)
-  await opened.install(one, 'steady', { start: ['node', 'server.mjs', 'one'] })
-  await opened.serve('a', one)
-  await opened.install(two, 'odd', { start: ['node', 'server.mjs', way], ...change })
+/** Serves `v1` and installs the misbehaving app as `v2`. */
+async function withFaultyApp(t: TestContext, mode: string, change: Change = {}): Promise<Rig> {
+  const opened = await openRig(t)
+  await opened.install(v1, 'steady', { start: ['node', 'server.mjs', 'one'] })
+  await opened.serve('a', v1)
+  await opened.install(v2, 'odd', { start: ['node', 'server.mjs', mode], ...change })
   return opened
 }
 
-test('a version that exits, hangs, is sick or never takes charge is said to be so', async (t) => {
+test('an exit, a hang, bad health and a failed takeover are each reported', async (t) => {
   const expected = {
     exits: 'exited',
     hangs: 'start-timeout',
@@ -30,94 +31,94 @@ test('a version that exits, hangs, is sick or never takes charge is said to be s
     'never-primary': 'takeover-timeout',
     closes: 'takeover-timeout'
   } as const
-  for (const [way, tag] of Object.entries(expected)) {
-    const at = await beside(t, way)
-    await at.start('b', two, 'wait')
+  for (const [mode, tag] of Object.entries(expected)) {
+    const host = await withFaultyApp(t, mode)
+    await host.start('b', v2, 'wait')
     if (tag === 'takeover-timeout') {
-      await at.told('healthy', 'b')
-      await at.do({ tag: 'takeover', slot: 'b' })
+      await host.told('healthy', 'b')
+      await host.do({ tag: 'takeover', slot: 'b' })
     }
-    await at.told(tag, 'b')
-    t.is(await ask(await at.port()), 'one', `${way}: the old version serves`)
-    await at.close()
+    await host.told(tag, 'b')
+    t.is(await ask(await host.port()), 'one', `${mode}: the old version serves`)
+    await host.close()
   }
 })
 
-test('a flood and a line of a megabyte change nothing for anybody else', async (t) => {
-  for (const way of ['long-line', 'flood', 'floods-on']) {
-    const at = await beside(t, way)
-    await at.start('b', two, 'wait')
-    if (way !== 'floods-on') await at.told('healthy', 'b')
-    while (((await at.view()).slots.b?.dropped ?? 0) === 0) await later(20)
-    const { slots } = await at.view()
-    t.pass(`${way}: ${slots.b?.dropped} lines dropped`)
+test('control stream floods and huge lines do not affect the active version', async (t) => {
+  for (const mode of ['long-line', 'flood', 'floods-on']) {
+    const host = await withFaultyApp(t, mode)
+    await host.start('b', v2, 'wait')
+    if (mode !== 'floods-on') await host.told('healthy', 'b')
+    while (((await host.view()).slots.b?.dropped ?? 0) === 0) await later(20)
+    const { slots } = await host.view()
+    t.pass(`${mode}: ${slots.b?.dropped} lines dropped`)
     const metrics = Object.keys(slots.b?.word?.metrics ?? {})
     t.ok(metrics.length <= 64)
-    const heard = at.readings.filter(({ release }) => release === two).map(({ name }) => name)
+    const received = host.readings.filter(({ release }) => release === v2).map(({ name }) => name)
     t.ok(
-      metrics.every((name) => heard.includes(name)),
-      `${heard.length} readings reached the daemon`
+      metrics.every((name) => received.includes(name)),
+      `${received.length} readings reached the daemon`
     )
-    t.is(await ask(await at.port()), 'one')
-    await at.close()
+    t.is(await ask(await host.port()), 'one')
+    await host.close()
   }
 })
 
-test('what ignores every request to end is killed, with all it started', async (t) => {
-  const deaf = await beside(t, 'deaf')
-  await deaf.start('b', two, 'wait')
+test('an app that ignores stop requests is killed with its children', async (t) => {
+  const deaf = await withFaultyApp(t, 'deaf')
+  await deaf.start('b', v2, 'wait')
   await deaf.told('healthy', 'b')
   const pid = await deaf.pid('b')
   await deaf.do({ tag: 'end', slot: 'b', drain: false })
   await deaf.told('ended', 'b')
   t.is(startTime(pid), null)
   await deaf.close()
-  const strays = await beside(t, 'strays')
-  await strays.start('b', two, 'wait')
+  const strays = await withFaultyApp(t, 'strays')
+  await strays.start('b', v2, 'wait')
   await strays.told('healthy', 'b')
   const stray = Number((await strays.view()).slots.b?.word?.status)
   t.ok(startTime(stray) !== null)
   process.kill(await strays.pid('b'), 'SIGKILL')
   await strays.told('exited', 'b')
   while (startTime(stray) !== null) await later(10)
-  t.is(startTime(stray), null, 'what it left in its group')
+  t.is(startTime(stray), null, 'the rest of its process group is killed')
 })
 
-test('an app that keeps its lock when told to release it is found out', async (t) => {
-  const at = await rig(t)
-  await at.install(one, 'odd', { start: ['node', 'server.mjs', 'keeps-the-lock'] })
-  await at.serve('a', one)
-  await at.do({ tag: 'release', slot: 'a' })
-  await at.told('release-timeout', 'a')
-  t.pass('ten seconds, then it is known')
+test('an app that does not release its lock times out', async (t) => {
+  const host = await openRig(t)
+  await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'keeps-the-lock'] })
+  await host.serve('a', v1)
+  await host.do({ tag: 'release', slot: 'a' })
+  await host.told('release-timeout', 'a')
+  t.pass('the timeout was reported')
 })
 
-test('a missed watchdog is told, and ends a committed app so that it starts anew', async (t) => {
-  const at = await rig(t)
+test('a missed watchdog is reported and restarts a committed app', async (t) => {
+  const host = await openRig(t)
   const probe = { alive: 0.1, http: undefined, expect: undefined }
   const health = { probe, watchdog: 0.3 }
-  await at.install(one, 'odd', { start: ['node', 'server.mjs', 'silent'], health })
-  await at.start('a', one)
-  await at.told('watchdog', 'a')
-  const first = await at.pid('a')
-  await at.do({ tag: 'keep', slot: 'a', restart: true })
-  await at.do({ tag: 'end', slot: 'a', drain: false })
-  await at.told('ended', 'a')
-  await at.do({ tag: 'start', slot: 'a', release: one, gen: '0-1', restart: true, mode: 'live' })
-  await at.told('watchdog', 'a')
-  await at.told('exited', 'a')
-  await at.told('healthy', 'a')
-  // It stays silent, so it may be between two lives when we look.
-  const now = async (): Promise<number | null> => (await at.view()).slots.a?.pid ?? null
+  await host.install(v1, 'odd', { start: ['node', 'server.mjs', 'silent'], health })
+  await host.start('a', v1)
+  await host.told('watchdog', 'a')
+  const first = await host.pid('a')
+  await host.do({ tag: 'keep', slot: 'a', restart: true })
+  await host.do({ tag: 'end', slot: 'a', drain: false })
+  await host.told('ended', 'a')
+  await host.do({ tag: 'start', slot: 'a', release: v1, gen: '0-1', restart: true, mode: 'live' })
+  await host.told('watchdog', 'a')
+  await host.told('exited', 'a')
+  await host.told('healthy', 'a')
+  // The app keeps missing its watchdog, so it may be between restarts.
+  const now = async (): Promise<number | null> => (await host.view()).slots.a?.pid ?? null
   while ([null, first].includes(await now())) await later(5)
   t.pass('another process')
 })
 
-test('however much an app prints, its log stays small', async (t) => {
-  const at = await beside(t, 'prints')
-  await at.start('b', two, 'wait')
-  await at.told('healthy', 'b')
-  const folder = join(at.home.path, 'log')
+test('the app log is rotated and bounded', async (t) => {
+  const host = await withFaultyApp(t, 'prints')
+  await host.start('b', v2, 'wait')
+  await host.told('healthy', 'b')
+  const folder = join(host.home.path, 'log')
   for (;;) {
     if (readdirSync(folder).includes('app.log.2')) break
     await later(50)

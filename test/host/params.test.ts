@@ -1,3 +1,4 @@
+/** Parameter releases and responsibility reporting with a real app. */
 import { mkdir, rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -9,19 +10,19 @@ import { later, makeTree } from './rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
-/** What `fixtures/apps/tunable` answers. */
-interface Said {
+/** Response of `fixtures/apps/tunable`. */
+interface AppStatus {
   readonly pid: number
   readonly greeting: string
   readonly cache: string
   readonly workers: { readonly count: number; readonly starts: number }
 }
 
-/** Releases by letter: a first one, others with new parameters, and new code that names none. */
+/** Releases by letter: parameter values, or a code release without any. */
 type Plan = Readonly<Record<string, object | 'new code' | 'same code'>>
 
-/** A launcher and a daemon without a network, and how to bring it releases. */
-class Bench {
+/** A launcher and an offline daemon with a set of prepared releases. */
+class Fixture {
   readonly #path: string
   readonly #laid: ReadonlyMap<string, Laid>
   conductor: Conductor
@@ -32,7 +33,7 @@ class Bench {
     this.conductor = conductor
   }
 
-  static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Bench> {
+  static async open(t: TestContext, plan: Plan, change: object = {}): Promise<Fixture> {
     const root = await t.tmp()
     const path = join(root, 'home')
     await mkdir(path, { mode: 0o700 })
@@ -51,18 +52,18 @@ class Bench {
     const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
     await launcher.start()
     t.teardown(async () => await launcher.stop(), { order: 10 })
-    const bench = new Bench(path, laid, await Conductor.open(path, { laid }))
-    t.teardown(async () => await bench.conductor.close(), { order: 1 })
-    return bench
+    const fixture = new Fixture(path, laid, await Conductor.open(path, { laid }))
+    t.teardown(async () => await fixture.conductor.close(), { order: 1 })
+    return fixture
   }
 
-  /** Takes a release, and waits until it is over, one way or the other. */
+  /** Upgrades to a release and waits for success or failure. */
   async take(letter: string): Promise<void> {
     await this.conductor.upgradeTo(letter.repeat(52))
     await this.conductor.until(({ op }) => op === null)
   }
 
-  /** The daemon goes and comes again; the app does not notice. */
+  /** Restarts only the daemon. */
   async restart(): Promise<void> {
     await this.conductor.close()
     this.conductor = await Conductor.open(this.#path, { laid: this.#laid })
@@ -72,121 +73,121 @@ class Bench {
     return this.conductor.state?.pointer?.release.slice(0, 1)
   }
 
-  async said(): Promise<Said> {
+  async said(): Promise<AppStatus> {
     const { listens } = await this.conductor.machine.view()
     const text = await ask(Number(listens['http']?.split(':').at(-1)))
-    return JSON.parse(text) as Said
+    return JSON.parse(text) as AppStatus
   }
 }
 
 test('parameters reach a running app, and stay through restarts of daemon and app', async (t) => {
-  const bench = await Bench.open(t, {
+  const fixture = await Fixture.open(t, {
     a: { greeting: 'hello' },
     b: { greeting: 'good day' },
     c: 'new code'
   })
-  await bench.take('a')
-  const first = await bench.said()
+  await fixture.take('a')
+  const first = await fixture.said()
   t.is(first.greeting, 'hello')
-  await bench.take('b')
-  t.is(bench.running, 'b')
-  t.alike(await bench.said(), { ...first, greeting: 'good day' }, 'the same process, new words')
-  await bench.restart()
-  t.alike(await bench.said(), { ...first, greeting: 'good day' })
+  await fixture.take('b')
+  t.is(fixture.running, 'b')
+  t.alike(await fixture.said(), { ...first, greeting: 'good day' }, 'same process')
+  await fixture.restart()
+  t.alike(await fixture.said(), { ...first, greeting: 'good day' })
   process.kill(first.pid, 'SIGKILL')
-  await bench.conductor.until(({ slots }) => slots.a?.status === 'starting')
-  await bench.conductor.until(({ slots }) => slots.a?.status === 'healthy')
-  const second = await bench.said()
+  await fixture.conductor.until(({ slots }) => slots.a?.status === 'starting')
+  await fixture.conductor.until(({ slots }) => slots.a?.status === 'healthy')
+  const second = await fixture.said()
   t.not(second.pid, first.pid)
-  t.is(second.greeting, 'good day', 'started again it has what is in force')
-  await bench.take('c')
-  t.is(bench.running, 'c')
-  const third = await bench.said()
-  t.not(third.pid, second.pid, 'new code starts anew')
-  t.is(third.greeting, 'good day', 'and keeps what it does not name')
+  t.is(second.greeting, 'good day', 'a restart keeps the parameters')
+  await fixture.take('c')
+  t.is(fixture.running, 'c')
+  const third = await fixture.said()
+  t.not(third.pid, second.pid, 'new code restarts the app')
+  t.is(third.greeting, 'good day', 'parameters are inherited')
 })
 
-test('what an app refuses, and what makes it ill, is taken back without a restart', async (t) => {
-  const bench = await Bench.open(t, {
+test('refused or unhealthy parameters are rolled back without a restart', async (t) => {
+  const fixture = await Fixture.open(t, {
     a: { greeting: 'hello' },
     b: { greeting: 'hey!' },
     c: { failing: 50, greeting: 'oh' },
     d: { greeting: 'good day' }
   })
-  await bench.take('a')
-  const first = await bench.said()
+  await fixture.take('a')
+  const first = await fixture.said()
   for (const [letter, code] of [
     ['b', 'params'],
     ['c', 'health']
   ] as const) {
-    await bench.take(letter)
-    const { state } = bench.conductor
+    await fixture.take(letter)
+    const { state } = fixture.conductor
     t.ok(state !== null && isQuarantined(state, letter.repeat(52)), letter)
     t.is(state?.quarantine.at(-1)?.code, code)
-    t.is(bench.running, 'a')
-    t.alike(await bench.said(), first, 'the same process, the old words')
+    t.is(fixture.running, 'a')
+    t.alike(await fixture.said(), first, 'same process, old values')
   }
-  await bench.take('d')
-  t.is((await bench.said()).greeting, 'good day')
+  await fixture.take('d')
+  t.is((await fixture.said()).greeting, 'good day')
   const undo = { tag: 'undo', release: 'd'.repeat(52), atMs: Date.now(), why: 'halted' } as const
-  bench.conductor.tell(undo)
-  await bench.conductor.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
-  t.alike(await bench.said(), first, 'the fleet takes it back as it takes back code')
+  fixture.conductor.tell(undo)
+  await fixture.conductor.until(({ op, pointer }) => op === null && pointer?.release[0] === 'a')
+  t.alike(await fixture.said(), first, 'a fleet undo restores the parameters')
 })
 
-test('what must start anew does, and nothing else', async (t) => {
-  const bench = await Bench.open(t, {
+test('a parameter restarts only the part that needs it', async (t) => {
+  const fixture = await Fixture.open(t, {
     a: {},
     b: { workers: 4 },
     c: { workers: 4, cache: 'large' },
     d: { workers: 9 }
   })
-  await bench.take('a')
-  const first = await bench.said()
+  await fixture.take('a')
+  const first = await fixture.said()
   t.alike(first.workers, { count: 1, starts: 1 })
-  await bench.take('b')
-  t.alike(await bench.said(), { ...first, workers: { count: 4, starts: 2 } }, 'one part')
-  await bench.take('c')
-  const third = await bench.said()
-  t.not(third.pid, first.pid, 'all of it')
+  await fixture.take('b')
+  t.alike(await fixture.said(), { ...first, workers: { count: 4, starts: 2 } }, 'workers only')
+  await fixture.take('c')
+  const third = await fixture.said()
+  t.not(third.pid, first.pid, 'the whole app')
   t.alike([third.cache, third.workers.count], ['large', 4])
-  // Against the schema: it never gets as far as a turn.
-  bench.conductor.tell({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
-  const state = await bench.conductor.until(({ quarantine }) => quarantine.length > 0)
+  // A value that violates the schema fails before the cutover.
+  fixture.conductor.tell({ tag: 'want', release: 'd'.repeat(52), kind: 'params' })
+  const state = await fixture.conductor.until(({ quarantine }) => quarantine.length > 0)
   t.is(state.quarantine[0]?.code, 'tree-rule')
-  t.alike(await bench.said(), third)
+  t.alike(await fixture.said(), third)
 })
 
 test('an upgrade that changes nothing works, and keeps the parameters', async (t) => {
-  const bench = await Bench.open(t, {
+  const fixture = await Fixture.open(t, {
     a: { greeting: 'hello' },
     b: { greeting: 'hi' },
     c: 'same code'
   })
-  await bench.take('a')
-  await bench.take('b')
-  const before = await bench.said()
-  await bench.take('c')
-  t.is(bench.running, 'c')
-  const after = await bench.said()
+  await fixture.take('a')
+  await fixture.take('b')
+  const before = await fixture.said()
+  await fixture.take('c')
+  t.is(fixture.running, 'c')
+  const after = await fixture.said()
   t.is(after.greeting, 'hi')
-  t.not(after.pid, before.pid, 'its signers call it code, so it is started')
+  t.not(after.pid, before.pid, 'a code release always restarts the app')
 })
 
-test('how much depends on an app is its own word', async (t) => {
+test('an app can report its responsibility', async (t) => {
   const change = { responsibility: { from: 'app' } }
-  const bench = await Bench.open(t, { a: {}, b: { workers: 7 } }, change)
-  await bench.take('a')
-  t.is(bench.conductor.machine.responsibility, 10)
-  await bench.take('b')
-  t.is(bench.conductor.machine.responsibility, 70)
+  const fixture = await Fixture.open(t, { a: {}, b: { workers: 7 } }, change)
+  await fixture.take('a')
+  t.is(fixture.conductor.machine.responsibility, 10)
+  await fixture.take('b')
+  t.is(fixture.conductor.machine.responsibility, 70)
 })
 
-test('how much depends on an app is told by a program of its release', async (t) => {
+test('a command of the release can report responsibility', async (t) => {
   const run = ['node', '-e', 'console.log(42)']
-  const bench = await Bench.open(t, { a: {} }, { responsibility: { from: 'command', run } })
-  await bench.take('a')
-  const { machine } = bench.conductor
+  const fixture = await Fixture.open(t, { a: {} }, { responsibility: { from: 'command', run } })
+  await fixture.take('a')
+  const { machine } = fixture.conductor
   while (machine.responsibility !== 42) await later(20)
-  t.pass('until then it is taken to be all')
+  t.pass('the reported value is used')
 })

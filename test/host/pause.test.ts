@@ -1,3 +1,4 @@
+/** `handover.maxPause` with a real shadow run. */
 import { join } from 'node:path'
 import test from 'brittle'
 import { noLocalApp } from '../../lib/host/app/runspec.ts'
@@ -9,26 +10,26 @@ import { ask, home } from './state-live.ts'
 const skip = (await findJail()).tag === 'none'
 
 test(
-  'a program that would leave nobody serving for longer than it says waits, and the old one serves',
+  'a release that would exceed maxPause waits while the old version serves',
   { skip },
   async (t) => {
     const folder = join(await t.tmp(), 'hasty')
     // No program starts in a hundredth of a second.
     const handover = { class: 'exclusive', maxPause: 0.01 }
     await makeTree(folder, 'good', { handover, shadow: { policy: 'require' } })
-    const hasty = 'z'.repeat(52)
-    const laid = new Map<string, Laid>([[hasty, { folder, kind: 'code' }]])
+    const release = 'z'.repeat(52)
+    const laid = new Map<string, Laid>([[release, { folder, kind: 'code' }]])
     const local = { ...noLocalApp, phoneHome: 'off' } as const
     const conductor = await Conductor.open(await home(t), { laid, local })
     t.teardown(async () => await conductor.close(), { order: 1 })
     await conductor.upgrade('good')
     const { live } = await conductor.until(({ op, pointer }) => op === null && pointer !== null)
     const pid = (await conductor.machine.view()).slots[live]?.pid
-    await conductor.upgradeTo(hasty)
+    await conductor.upgradeTo(release)
     const { op, pointer } = await conductor.until((state) => state.op?.reason === 'pause')
     t.ok((op?.pauseMs ?? 0) > 10, `${op?.pauseMs} ms in its rehearsal`)
     t.is(pointer?.release, releases.good)
     t.is(await ask(conductor, '/'), 'good')
-    t.is((await conductor.machine.view()).slots[live]?.pid, pid, 'which was never interrupted')
+    t.is((await conductor.machine.view()).slots[live]?.pid, pid, 'never interrupted')
   }
 )

@@ -1,3 +1,4 @@
+/** Failure messages of the HTTP health probe. */
 import { once } from 'node:events'
 import { createServer } from 'node:http'
 import type { AddressInfo } from 'node:net'

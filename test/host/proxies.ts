@@ -1,3 +1,4 @@
+/** Starts proxies and raw TCP clients on loopback. */
 import { once } from 'node:events'
 import { connect, type AddressInfo, type Server, type Socket } from 'node:net'
 import { setTimeout as sleep } from 'node:timers/promises'

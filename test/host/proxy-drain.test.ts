@@ -1,3 +1,4 @@
+/** Draining long-lived connections while new clients wait. */
 import { createServer, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import test from 'brittle'

@@ -1,3 +1,4 @@
+/** HTTP conformance of the hold proxy. */
 import { createServer, type Server, type ServerResponse } from 'node:http'
 import * as net from 'node:net'
 import { text } from 'node:stream/consumers'

@@ -1,3 +1,4 @@
+/** The byte and hold proxies under a real launcher. */
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'

@@ -1,3 +1,4 @@
+/** PROXY protocol headers and their configuration. */
 import test from 'brittle'
 import { Listening } from '../../lib/host/app/listening.ts'
 import { meetRunSpec, noLocalApp, type RunSpec } from '../../lib/host/app/runspec.ts'

@@ -4,7 +4,7 @@ import { startTime } from '../../lib/host/launcher/pids.ts'
 import { ask } from './load.ts'
 import { later, Rig, type Change } from './rig.ts'
 
-/** `ota-node quit --keep-app`: the launcher and its daemon end, and the app goes on by itself. */
+/** `ota-node quit --keep-app` stops the launcher and daemon but leaves the app running. */
 const release = '1'.repeat(52)
 
 async function served(t: TestContext, app: string, change: Change = {}): Promise<[string, Rig]> {
@@ -17,7 +17,7 @@ async function served(t: TestContext, app: string, change: Change = {}): Promise
 }
 
 test('an app that holds its sockets outlives its launcher, and the next one ends it', async (t) => {
-  // It prints all the time: a pipe that nobody reads would end it.
+  // The app prints constantly, so a closed output pipe would kill it.
   const [folder, rig] = await served(t, 'odd', { start: ['node', 'server.mjs', 'prints'] })
   const [pid, port] = [await rig.pid('a'), await rig.port()]
   const ended = once(rig.launcher, 'exit')
@@ -26,13 +26,13 @@ test('an app that holds its sockets outlives its launcher, and the next one ends
   for (let count = 0; count < 20; count++) t.is(await ask(port), 'odd')
   const next = await Rig.open(folder)
   t.teardown(async () => await next.close())
-  t.is(startTime(pid), null, 'nothing of it is in the way of a new start')
+  t.is(startTime(pid), null, 'the next launcher stopped it')
   await next.install(release, 'odd', { start: ['node', 'server.mjs', 'none'] })
   await next.serve('a', release)
   t.is(await ask(await next.port()), 'odd')
 })
 
-test('an app behind the proxy of its launcher is not left alone', async (t) => {
+test('keep-app is refused for an app behind the proxy', async (t) => {
   const [, rig] = await served(t, 'good')
   const pid = await rig.pid('a')
   const { refused } = await rig.client.request('quit', { app: 'keep' })

@@ -1,4 +1,4 @@
-// What an app left is removed by its node, which may be root: links of the app lead it nowhere.
+// The node may remove app state as root, so it must never follow the app's symlinks.
 import {
   chmodSync,
   readdirSync,
@@ -16,10 +16,10 @@ import { removeState } from '../../lib/host/state/walk.ts'
 const rounds = 40
 const filesEach = 40
 
-/** Whether it could be done: the other side may have been faster. */
-function attempt(deed: () => void): boolean {
+/** Returns false on a file system error, which means the removal won the race. */
+function attempt(action: () => void): boolean {
   try {
-    deed()
+    action()
     return true
   } catch (error) {
     if (error instanceof Error && 'code' in error) return false
@@ -38,13 +38,13 @@ test('a folder that becomes a link while it is removed is not followed', async (
     const sub = join(top, 'sub')
     await mkdir(sub, { recursive: true })
     for (let file = 0; file < filesEach; file++) await writeFile(join(sub, `keep${file || ''}`), '')
-    const at = { end: false }
+    const progress = { end: false }
     const removed = removeState(top).then(
-      () => (at.end = true),
-      () => (at.end = true)
+      () => (progress.end = true),
+      () => (progress.end = true)
     )
     const away = join(top, 'away')
-    while (!at.end) {
+    while (!progress.end) {
       if (attempt(() => renameSync(sub, away)) && attempt(() => symlinkSync(victim, sub))) swaps++
       await new Promise((resolve) => setImmediate(resolve))
       attempt(() => unlinkSync(sub))
@@ -58,7 +58,7 @@ test('a folder that becomes a link while it is removed is not followed', async (
   t.is(statSync(victim).mode & 0o777, 0o755)
 })
 
-test('all of a state goes, whatever it holds', async (t) => {
+test('removal handles nested folders and symlinks', async (t) => {
   const top = join(await t.tmp(), 'state')
   await mkdir(join(top, 'a', 'b'), { recursive: true })
   await writeFile(join(top, 'a', 'file'), 'x')
@@ -67,5 +67,5 @@ test('all of a state goes, whatever it holds', async (t) => {
   await removeState(top)
   t.alike(readdirSync(join(top, '..')), [])
   await removeState(top)
-  t.pass('what is gone is gone')
+  t.pass('removal is idempotent')
 })

@@ -1,3 +1,4 @@
+/** Drives a real launcher directly, and prepares fixture app trees. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, cp, mkdir, readFile, realpath, rm, writeFile } from 'node:fs/promises'
@@ -22,19 +23,19 @@ const machine = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.1.
 const idle = ['-e', 'setInterval(() => {}, 60000)']
 const launch = fileURLToPath(new URL('./launch.js', import.meta.url))
 
-/** Parts of `ota.json` that a test changes. */
+/** Overrides for `ota.json`. */
 export type Change = Readonly<Record<string, unknown>>
 
 /**
- * A launcher in a process of its own, driven through the daemon's own hands, without a network and
- * without the upgrade machine: the test says what comes next.
+ * A launcher process controlled through the daemon's process layer. The test issues the commands in
+ * place of the cutover state machine.
  */
 export class Rig {
   readonly home: Home
   readonly launcher: ChildProcess
   readonly events: Event[] = []
   readonly logs: string[] = []
-  /** Numbers that apps reported, as the daemon heard them. */
+  /** Metrics received from apps. */
   readonly readings: Parameters<MetricListener>[0][] = []
   #client: LauncherClient | null = null
   #processes: Processes | null = null
@@ -46,35 +47,32 @@ export class Rig {
   }
 
   /**
-   * Starts the launcher of the home below `folder`, behind a program if any; takes control. `node`:
-   * the Node that runs launcher and daemon.
+   * Starts a launcher for a home under `folder` and connects. `wrapper` is prepended to its command
+   * line; `node` is the executable for launcher and daemon.
    */
   static async open(
     folder: string,
-    before: readonly string[] = [],
+    wrapper: readonly string[] = [],
     node = process.execPath
   ): Promise<Rig> {
     const path = join(folder, 'home')
     await new Home(realDisk(), path).prepare()
-    const [program = '', ...args] = [...before, node, launch, path, await realpath(node), ...idle]
+    const [program = '', ...args] = [...wrapper, node, launch, path, await realpath(node), ...idle]
     const child = spawn(program, args, { stdio: 'ignore' })
     const rig = new Rig(path, child)
     await rig.connect()
     return rig
   }
 
-  /**
-   * Takes control, as a daemon that was started anew does. `seen`: what it makes of the launcher's
-   * first answer.
-   */
-  async connect(seen = (view: LauncherView): LauncherView => view): Promise<void> {
+  /** Connects like a newly started daemon. `mapView` can alter the launcher's first reply. */
+  async connect(mapView = (view: LauncherView): LauncherView => view): Promise<void> {
     for (;;) {
       try {
-        const taken: { processes: Processes | null } = { processes: null }
+        const holder: { processes: Processes | null } = { processes: null }
         const opened = await LauncherClient.open(
           this.home.run,
-          (event) => taken.processes?.take(event),
-          nothing
+          (event) => holder.processes?.take(event),
+          noop
         )
         this.#client = opened.client
         const processes = new Processes(realClock(), realDisk(), this.#log, {
@@ -84,9 +82,9 @@ export class Rig {
           verify: () => Promise.resolve(null),
           read: (reading) => void this.readings.push(reading)
         })
-        taken.processes = processes
+        holder.processes = processes
         this.#processes = processes
-        await processes.adopt(seen(opened.view))
+        await processes.adopt(mapView(opened.view))
         return
       } catch (error) {
         if (this.launcher.exitCode !== null) throw error
@@ -95,7 +93,7 @@ export class Rig {
     }
   }
 
-  /** Lets go of the launcher, as a daemon that is killed does. */
+  /** Disconnects, as if the daemon had been killed. */
   async disconnect(): Promise<void> {
     this.#processes?.close()
     await this.#client?.close()
@@ -129,14 +127,14 @@ export class Rig {
     await this.do({ tag: 'start', slot, release, gen: '0-1', restart: false, mode })
   }
 
-  /** Starts and waits until it is healthy, in charge and routed to. */
+  /** Starts a release, waits until it is healthy and routes to it. */
   async serve(slot: SlotName, release: string): Promise<void> {
     await this.start(slot, release)
     await this.told('healthy', slot)
     await this.do({ tag: 'route', slot })
   }
 
-  /** The steps of an overlapped hand-over, as the upgrade machine orders them. */
+  /** Performs an overlapping handover in the state machine's order. */
   async overlap(to: SlotName, release: string): Promise<void> {
     const from = to === 'a' ? 'b' : 'a'
     await this.start(to, release, 'wait')
@@ -148,18 +146,18 @@ export class Rig {
     await this.told('released', from)
   }
 
-  /** The first event of that tag and slot from `from` on; takes it and those before it away. */
+  /** Waits for a matching event, and consumes it along with all earlier ones. */
   async told(tag: Event['tag'], slot?: SlotName): Promise<Event> {
     return await new Promise((done) => {
-      const look = (): void => {
-        const index = this.events.findIndex((event) => isOf(event, tag, slot))
+      const check = (): void => {
+        const index = this.events.findIndex((event) => matches(event, tag, slot))
         const [found] = index < 0 ? [] : this.events.splice(0, index + 1).slice(-1)
         if (found === undefined) return
-        this.#watchers.delete(look)
+        this.#watchers.delete(check)
         done(found)
       }
-      this.#watchers.add(look)
-      look()
+      this.#watchers.add(check)
+      check()
     })
   }
 
@@ -192,7 +190,7 @@ export class Rig {
 
   #emit(event: Event): void {
     this.events.push(event)
-    for (const look of this.#watchers) look()
+    for (const check of this.#watchers) check()
   }
 }
 
@@ -202,27 +200,27 @@ export async function makeTree(tree: string, app: string, change: Change = {}): 
   await cp(resolve('fixtures/apps', app), tree, { recursive: true })
   await vendor(tree)
   const path = join(tree, 'ota.json')
-  const said: unknown = JSON.parse(await readFile(path, 'utf8'))
-  await writeFile(path, JSON.stringify(merged(said, change)))
+  const ota: unknown = JSON.parse(await readFile(path, 'utf8'))
+  await writeFile(path, JSON.stringify(deepMerge(ota, change)))
 }
 
-/** The library an app of level 1 or 2 brings along, as `npm install` would put it. */
+/** Copies the app library into the tree, as `npm install` would. */
 async function vendor(tree: string): Promise<void> {
   const folder = join(tree, 'node_modules', 'upswell')
   const from = distPath('lib/app')
   await mkdir(folder, { recursive: true })
   await cp(from, join(folder, 'app'), { recursive: true, filter: (path) => !path.endsWith('.ts') })
   const exports = { './app': './app/index.js' }
-  const about = { name: 'upswell', type: 'module', version: '0.0.0', exports }
-  await writeFile(join(folder, 'package.json'), JSON.stringify(about))
+  const packageJson = { name: 'upswell', type: 'module', version: '0.0.0', exports }
+  await writeFile(join(folder, 'package.json'), JSON.stringify(packageJson))
   await chmod(dirname(folder), 0o755)
 }
 
-function merged(value: unknown, change: Change): unknown {
+function deepMerge(value: unknown, change: Change): unknown {
   const all = new Map<string, unknown>(Object.entries(value ?? {}))
   for (const [key, part] of Object.entries(change)) {
     const isPart = typeof part === 'object' && part !== null && !Array.isArray(part)
-    all.set(key, isPart ? merged(all.get(key), part as Change) : part)
+    all.set(key, isPart ? deepMerge(all.get(key), part as Change) : part)
   }
   return Object.fromEntries(all)
 }
@@ -233,10 +231,10 @@ export async function later(ms: number): Promise<void> {
   })
 }
 
-function nothing(): void {
+function noop(): void {
   return undefined
 }
 
-function isOf(event: Event, tag: Event['tag'], slot: SlotName | undefined): boolean {
+function matches(event: Event, tag: Event['tag'], slot: SlotName | undefined): boolean {
   return event.tag === tag && (slot === undefined || ('slot' in event && event.slot === slot))
 }

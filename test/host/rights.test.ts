@@ -1,4 +1,4 @@
-// What an app is started with, and what nobody gets a launcher to do.
+// Privilege dropping and resource limits for apps, and the launcher's spawn policy.
 import { execFile, spawn } from 'node:child_process'
 import { chmod, chown, mkdir, readFile, rename, stat, symlink, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -16,14 +16,14 @@ import { skipTest } from '../tools/skip.ts'
 
 const isRoot = process.getuid?.() === 0
 const app = { name: 'app', uid: 4711, gid: 4712 }
-const means: Means = {
+const capabilities: Means = {
   cgroup: null,
   setpriv: '/usr/bin/setpriv',
   prlimit: '/usr/bin/prlimit',
   isRoot: true,
   nofileHard: 4_096
 }
-const asked: AskedSpawn = {
+const request: AskedSpawn = {
   cwd: '/home/x/versions/r1',
   argv: ['node', 'main.js'],
   env: { MODE: 'edge' },
@@ -32,9 +32,9 @@ const asked: AskedSpawn = {
 }
 const allowed = { root: '/home/x', user: null, addresses: null }
 
-async function refused(deed: Promise<unknown>): Promise<string> {
+async function refused(action: Promise<unknown>): Promise<string> {
   try {
-    await deed
+    await action
     return 'accepted'
   } catch (error) {
     if (isOtaError(error)) return `${error.code} ${error.message}`
@@ -42,15 +42,15 @@ async function refused(deed: Promise<unknown>): Promise<string> {
   }
 }
 
-test('a launcher starts what lies in a version folder, as the user it was told', (t) => {
-  t.is(judgeSpawn(allowed, asked), null)
+test('a spawn in a version folder as the configured user is allowed', (t) => {
+  t.is(judgeSpawn(allowed, request), null)
   const split = { ...allowed, user: { uid: 4711, gid: 4712 } }
-  t.is(judgeSpawn(split, { ...asked, uid: 4711, gid: 4712 }), null)
+  t.is(judgeSpawn(split, { ...request, uid: 4711, gid: 4712 }), null)
 })
 
-test('a broken daemon gets nothing started outside the folders, nor as another user', (t) => {
-  const no = (change: Partial<AskedSpawn>, by = allowed) =>
-    judgeSpawn(by, { ...asked, ...change }) ?? 'allowed'
+test('a spawn with a wrong folder, user, environment or argv is refused', (t) => {
+  const refusal = (change: Partial<AskedSpawn>, by = allowed) =>
+    judgeSpawn(by, { ...request, ...change }) ?? 'allowed'
   for (const cwd of [
     '/',
     '/home/x',
@@ -58,13 +58,13 @@ test('a broken daemon gets nothing started outside the folders, nor as another u
     '/home/x/versions/',
     '/home/xy/versions/r'
   ])
-    t.ok(no({ cwd }).includes('is no version folder'), cwd)
-  t.ok(no({ cwd: '/home/x/versions/r1/../../daemon' }).includes('is no version folder'))
-  t.is(no({ uid: 0, gid: 0 }), 'this launcher starts nothing as another user')
-  t.is(no({ gid: 0 }), 'this launcher starts nothing as another user')
+    t.ok(refusal({ cwd }).includes('is no version folder'), cwd)
+  t.ok(refusal({ cwd: '/home/x/versions/r1/../../daemon' }).includes('is no version folder'))
+  t.is(refusal({ uid: 0, gid: 0 }), 'this launcher starts nothing as another user')
+  t.is(refusal({ gid: 0 }), 'this launcher starts nothing as another user')
   const split = { ...allowed, user: { uid: 4711, gid: 4712 } }
   for (const ids of [{}, { uid: 0, gid: 0 }, { uid: 4711 }, { uid: 4711, gid: 0 }])
-    t.ok(no(ids, split as never).includes('is not 4711:4712'), JSON.stringify(ids))
+    t.ok(refusal(ids, split as never).includes('is not 4711:4712'), JSON.stringify(ids))
   for (const name of [
     'LD_PRELOAD',
     'ld_audit',
@@ -72,31 +72,31 @@ test('a broken daemon gets nothing started outside the folders, nor as another u
     'NODE_OPTIONS',
     'BASH_ENV'
   ])
-    t.ok(no({ env: { [name]: 'x' } }).includes('would load code'), name)
-  t.is(no({ argv: [] }), 'no program is named')
-  t.is(no({ argv: [''] }), 'no program is named')
-  t.ok(no({ argv: Array.from({ length: 300 }, () => 'x') }).includes('at most 256'))
-  t.ok(no({ argv: ['sh', 'a\0b'] }).includes('zero byte'))
-  t.ok(no({ env: { A: 'x'.repeat(70_000) } }).includes('too long'))
+    t.ok(refusal({ env: { [name]: 'x' } }).includes('would load code'), name)
+  t.is(refusal({ argv: [] }), 'no program is named')
+  t.is(refusal({ argv: [''] }), 'no program is named')
+  t.ok(refusal({ argv: Array.from({ length: 300 }, () => 'x') }).includes('at most 256'))
+  t.ok(refusal({ argv: ['sh', 'a\0b'] }).includes('zero byte'))
+  t.ok(refusal({ env: { A: 'x'.repeat(70_000) } }).includes('too long'))
 })
 
-test('no folder that is not below versions/ of the home is ever a place to start in', (t) => {
+test('only working directories under versions/ are allowed', (t) => {
   const parts = array(constantFrom('home', 'x', 'versions', '..', '.', 'r1', ''))
   assert(
-    property(parts, (words) => {
-      const cwd = `/${words.join('/')}`
-      if (judgeSpawn(allowed, { ...asked, cwd }) !== null) return true
+    property(parts, (segments) => {
+      const cwd = `/${segments.join('/')}`
+      if (judgeSpawn(allowed, { ...request, cwd }) !== null) return true
       return cwd.startsWith('/home/x/versions/') && !/(^|\/)\.\.?(\/|$)/.test(cwd)
     })
   )
-  t.pass('no way out was found')
+  t.pass('no counterexample')
 })
 
-test('a launcher holds the addresses it was told, and no other', (t) => {
-  t.is(judgeListen(allowed, '0.0.0.0:80'), null, 'none named: any')
-  const told = { ...allowed, addresses: ['127.0.0.1:8080'] }
-  t.is(judgeListen(told, '127.0.0.1:8080'), null)
-  t.ok(judgeListen(told, '0.0.0.0:8080')?.includes('no address'))
+test('a launcher listens only on configured addresses', (t) => {
+  t.is(judgeListen(allowed, '0.0.0.0:80'), null, 'unrestricted by default')
+  const restricted = { ...allowed, addresses: ['127.0.0.1:8080'] }
+  t.is(judgeListen(restricted, '127.0.0.1:8080'), null)
+  t.ok(judgeListen(restricted, '0.0.0.0:8080')?.includes('no address'))
 })
 
 test('the user of an app is found by name or number, and is never root', async (t) => {
@@ -110,26 +110,26 @@ test('the user of an app is found by name or number, and is never root', async (
     t.ok((await refused(findUser(name, passwd))).includes('is root'), name)
 })
 
-test('what holds a limit is said, and the stricter of two limits holds', (t) => {
+test('each limit names its mechanism, and the stricter of two applies', (t) => {
   const want = { memory: 1_000_000, pids: 64, nofile: 9_999 }
-  t.alike(limitsOf(want, { ...means, cgroup: '/g' }, null), {
+  t.alike(limitsOf(want, { ...capabilities, cgroup: '/g' }, null), {
     memory: { value: 1_000_000, by: 'cgroup' },
     pids: { value: 64, by: 'cgroup' },
     nofile: { value: 4_096, by: 'prlimit' }
   })
   const nothing = { value: null, by: 'nothing' }
-  const shared = limitsOf(want, means, null)
-  t.alike(shared.pids, nothing, 'the system counts by user, and the user is not its own')
-  t.alike(limitsOf(want, means, app).pids, { value: 64, by: 'prlimit' })
-  const bare = { ...means, prlimit: null }
+  const shared = limitsOf(want, capabilities, null)
+  t.alike(shared.pids, nothing, 'prlimit counts per user, so it needs a dedicated user')
+  t.alike(limitsOf(want, capabilities, app).pids, { value: 64, by: 'prlimit' })
+  const bare = { ...capabilities, prlimit: null }
   t.alike(limitsOf(want, bare, app), { memory: nothing, pids: nothing, nofile: nothing })
   const both = stricter({ ...noLimits, memory: 5 }, { memory: 7, pids: 3, nofile: null })
   t.alike(both, { memory: 5, pids: 3, nofile: null })
 })
 
-test('rights are dropped before limits are set and before the program', (t) => {
+test('privileges are dropped before limits are set and the program starts', (t) => {
   const limits = { memory: 1_000, pids: 8, nofile: 64 }
-  const { argv, noNewPrivileges } = dropRights(['node', 'x'], { user: app, limits }, means)
+  const { argv, noNewPrivileges } = dropRights(['node', 'x'], { user: app, limits }, capabilities)
   const drop = '/usr/bin/setpriv --reuid=4711 --regid=4712 --clear-groups --inh-caps=-all'
   const bound = '/usr/bin/prlimit --core=0:0 --nofile=64:64 --nproc=8:8 --data=1000:1000'
   t.is(argv.join(' '), `${drop} --no-new-privs -- ${bound} node x`)
@@ -137,7 +137,7 @@ test('rights are dropped before limits are set and before the program', (t) => {
   const grouped = dropRights(
     ['node'],
     { user: app, limits, group: '/g/slot-a' },
-    { ...means, cgroup: '/g' }
+    { ...capabilities, cgroup: '/g' }
   )
   t.alike(grouped.argv.slice(0, 4), [
     '/bin/sh',
@@ -146,14 +146,14 @@ test('rights are dropped before limits are set and before the program', (t) => {
     '/g/slot-a'
   ])
   t.is(grouped.limits.memory.by, 'cgroup')
-  const bare = dropRights(['node'], { user: app, limits: noLimits }, { ...means, setpriv: null })
+  const bare = dropRights(['node'], { user: app, limits: noLimits }, { ...capabilities, setpriv: null })
   t.alike([bare.uid, bare.gid, bare.noNewPrivileges], [4711, 4712, false])
-  const alone = dropRights(['node'], { user: app, limits: noLimits }, { ...means, isRoot: false })
-  t.is(alone.uid, undefined, 'nobody but root gets another user')
-  t.absent(alone.argv.join(' ').includes('--reuid'))
+  const nonRoot = dropRights(['node'], { user: app, limits: noLimits }, { ...capabilities, isRoot: false })
+  t.is(nonRoot.uid, undefined, 'only root can switch user')
+  t.absent(nonRoot.argv.join(' ').includes('--reuid'))
 })
 
-test('a program started so has no groups, no way to rights, and its limits', async (t) => {
+test('a started program has no groups or capabilities and has its limits', async (t) => {
   const real = await findMeans()
   if (!isRoot || real.setpriv === null || real.prlimit === null) return skipTest(t, 'needs root')
   const limits = { memory: 512 * 1024 * 1024, pids: null, nofile: 256 }
@@ -172,7 +172,7 @@ test('a program started so has no groups, no way to rights, and its limits', asy
   t.ok(row('Max data size').startsWith('536870912'))
 })
 
-test('a process keeps its number through all that takes rights away', async (t) => {
+test('the privilege wrappers preserve the pid', async (t) => {
   const real = await findMeans()
   const { argv } = dropRights(['/bin/sh', '-c', 'echo $$'], { user: null, limits: noLimits }, real)
   const child = spawn(argv[0] ?? '', argv.slice(1), { stdio: ['ignore', 'pipe', 'ignore'] })
@@ -181,17 +181,17 @@ test('a process keeps its number through all that takes rights away', async (t) 
   t.is(Number(text), child.pid)
 })
 
-test('a program that is not there is found out before the start', async (t) => {
+test('a missing or non-executable program is detected before the start', async (t) => {
   const cwd = await t.tmp()
   await writeFile(join(cwd, 'plain'), '')
-  const of = async (name: string) => await whyNoProgram(name, { cwd, path: '/usr/bin:/bin' })
-  t.is(await of('sh'), null)
-  t.is(await of('no-such-program'), 'ENOENT')
-  t.is(await of('./nothing'), 'ENOENT')
-  t.is(await of('./plain'), 'EACCES')
+  const check = async (name: string) => await whyNoProgram(name, { cwd, path: '/usr/bin:/bin' })
+  t.is(await check('sh'), null)
+  t.is(await check('no-such-program'), 'ENOENT')
+  t.is(await check('./nothing'), 'ENOENT')
+  t.is(await check('./plain'), 'EACCES')
 })
 
-test('root never goes through a link, nor past a folder that others may write', async (t) => {
+test('paths through symlinks or group-writable folders are refused', async (t) => {
   const home = await t.tmp()
   await chmod(home, 0o711)
   const path = join(home, 'state', '1-1')
@@ -211,7 +211,7 @@ test('root never goes through a link, nor past a folder that others may write', 
   t.ok((await refused(giveFolder(join(home, 'none'), app))).includes('ENOENT'))
 })
 
-test('a folder is given to the app, and what lies in it stays whose it was', async (t) => {
+test('giving a folder to the app user does not follow links inside it', async (t) => {
   if (!isRoot) return skipTest(t, 'needs root')
   const home = await t.tmp()
   const path = join(home, 'gen')
@@ -227,7 +227,7 @@ test('a folder is given to the app, and what lies in it stays whose it was', asy
   t.ok((await refused(checkWay(home, path, app))).includes('belongs to user 5000'))
 })
 
-test('a control group is divided where it was delegated, and nowhere else', async (t) => {
+test('slot cgroups are created only under a delegated cgroup', async (t) => {
   const root = await t.tmp()
   t.is(await cgroup.prepared(root), null, 'no controllers')
   await writeFile(join(root, 'cgroup.controllers'), 'cpu memory pids\n')

@@ -1,3 +1,4 @@
+/** Merging a release's `ota.json` with operator settings into a run spec and handover plan. */
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -19,20 +20,20 @@ import type { OtaJson } from '../../lib/records/ota-json/types.ts'
 import { Lab, one, two } from './state-lab.ts'
 
 const facts = { platform: 'linux', arch: 'x64', node: '20.20.2', daemon: '0.2.0' }
-const insistence = fc.constantFrom('off', 'prefer', 'require' as const)
+const policyLevel = fc.constantFrom('off', 'prefer', 'require' as const)
 const seconds = fc.integer({ min: 1, max: 900 })
 const size = fc.option(fc.integer({ min: 2 ** 20, max: 2 ** 30 }), { nil: undefined })
 const count = fc.option(fc.integer({ min: 16, max: 4_096 }), { nil: undefined })
-const words = fc.dictionary(fc.constantFrom('MODE', 'REGION', 'LEVEL'), fc.constantFrom('a', 'b'))
-const places = ['tcp:a.example.test:443', 'udp:dht', 'tcp:10.0.0.0/8:*']
+const envVars = fc.dictionary(fc.constantFrom('MODE', 'REGION', 'LEVEL'), fc.constantFrom('a', 'b'))
+const destinations = ['tcp:a.example.test:443', 'udp:dht', 'tcp:10.0.0.0/8:*']
 
 const ports = fc.uniqueArray(fc.constantFrom('http', 'admin', 'mesh'), { minLength: 1 })
 
-/** A release, as its signers may write it. */
+/** An arbitrary valid `ota.json`. */
 const release = fc
   .record({
     start: fc.constantFrom(['node', 'a.js'], ['node', 'b.js', '{state}']),
-    env: words,
+    env: envVars,
     startTimeout: seconds,
     names: ports,
     handover: fc.record({
@@ -44,12 +45,12 @@ const release = fc
     }),
     interval: seconds,
     limits: fc.record({ memory: size, pids: count, nofile: count, disk: size }),
-    shadow: insistence,
-    phoneHome: insistence,
-    expect: fc.uniqueArray(fc.constantFrom(...places))
+    shadow: policyLevel,
+    phoneHome: policyLevel,
+    expect: fc.uniqueArray(fc.constantFrom(...destinations))
   })
-  .map((made): OtaJson => {
-    const { names, handover, interval, shadow, phoneHome, expect, ...rest } = made
+  .map((fields): OtaJson => {
+    const { names, handover, interval, shadow, phoneHome, expect, ...rest } = fields
     const value = {
       ota: 1,
       name: 'app',
@@ -67,11 +68,11 @@ const release = fc
 const nullable = <T>(value: fc.Arbitrary<T>): fc.Arbitrary<T | null> =>
   fc.option(value, { nil: null })
 
-/** What an operator may set. */
+/** Arbitrary operator settings. */
 const operator: fc.Arbitrary<LocalApp> = fc
   .record({
     command: nullable(fc.constantFrom(['node', 'mine.js'], ['bin/mine', '--fast'])),
-    env: words,
+    env: envVars,
     listen: fc.dictionary(fc.constantFrom('http', 'admin', 'mesh'), fc.constant('127.0.0.1:9000')),
     handover: fc.constantFrom('auto', 'overlap', 'exclusive', 'proxy' as const),
     startTimeoutMs: nullable(seconds),
@@ -85,16 +86,16 @@ const operator: fc.Arbitrary<LocalApp> = fc
       nofile: nullable(fc.integer({ min: 1, max: 4_096 })),
       disk: nullable(fc.integer({ min: 1, max: 2 ** 30 }))
     }),
-    shadow: nullable(insistence),
-    phoneHome: nullable(insistence),
-    strike: fc.uniqueArray(fc.constantFrom(...places))
+    shadow: nullable(policyLevel),
+    phoneHome: nullable(policyLevel),
+    strike: fc.uniqueArray(fc.constantFrom(...destinations))
   })
-  .map((made): LocalApp => ({ ...noLocalApp, ...made }))
+  .map((fields): LocalApp => ({ ...noLocalApp, ...fields }))
 
 const ranks = ['off', 'prefer', 'require']
 
-/** Each row of the table: what the operator set, or the stricter of both; the first that fails. */
-function broken(spec: RunSpec, ota: OtaJson, local: LocalApp, trialMs: number): string | null {
+/** Returns the name of the first merge rule that `spec` violates, or null. */
+function violatedRule(spec: RunSpec, ota: OtaJson, local: LocalApp, trialMs: number): string | null {
   const { handover, health, limits, shadow, network } = ota
   const rows: readonly (readonly [string, boolean])[] = [
     ['argv', isSame(spec.argv, local.command ?? ota.start)],
@@ -139,14 +140,14 @@ function broken(spec: RunSpec, ota: OtaJson, local: LocalApp, trialMs: number): 
     [
       'limits',
       (['memory', 'pids', 'nofile', 'disk'] as const).every(
-        (key) => spec.limits[key] === least(limits[key], local.limits[key])
+        (key) => spec.limits[key] === minLimit(limits[key], local.limits[key])
       )
     ],
     ['shadow', rank(spec.shadow.policy) === Math.max(rank(shadow.policy), rank(local.shadow))],
     ['phoneHome', rank(spec.phoneHome) === Math.max(rank(network.policy), rank(local.phoneHome))],
     [
       'expect',
-      spec.expect.every((place) => network.expect.includes(place) && !local.strike.includes(place))
+      spec.expect.every((target) => network.expect.includes(target) && !local.strike.includes(target))
     ]
   ]
   return rows.find(([, holds]) => !holds)?.[0] ?? null
@@ -156,16 +157,16 @@ function isSame(a: unknown, b: unknown): boolean {
   return JSON.stringify(a) === JSON.stringify(b)
 }
 
-function rank(wish: string | null): number {
-  return ranks.indexOf(wish ?? 'off')
+function rank(policy: string | null): number {
+  return ranks.indexOf(policy ?? 'off')
 }
 
-function least(a: number | null, b: number | null): number | null {
+function minLimit(a: number | null, b: number | null): number | null {
   if (a === null || b === null) return a ?? b
   return Math.min(a, b)
 }
 
-test('what an operator set survives every upgrade, row by row of the table', (t) => {
+test('operator settings survive every upgrade', (t) => {
   const trial = fc.integer({ min: 0, max: 3_600_000 })
   fc.assert(
     fc.property(
@@ -176,7 +177,7 @@ test('what an operator set survives every upgrade, row by row of the table', (t)
         for (const ota of upgrades) {
           const deadlines = { startMs: Infinity, trialMs }
           const spec = makeRunSpec({ release: one, ota, deadlines }, local, facts)
-          const wrong = broken(spec, ota, local, trialMs)
+          const wrong = violatedRule(spec, ota, local, trialMs)
           if (wrong !== null) throw new Error(`${wrong}: ${JSON.stringify(spec)}`)
         }
       }
@@ -186,7 +187,7 @@ test('what an operator set survives every upgrade, row by row of the table', (t)
   t.pass()
 })
 
-test('a run spec is read as it was written, an earlier one with defaults', async (t) => {
+test('a run spec round-trips, and an older one gets defaults', async (t) => {
   const path = join(await t.tmp(), 'spec.run')
   const disk = realDisk()
   const [ota] = fc.sample(release, 1)
@@ -216,8 +217,8 @@ test("an operator's command that is not in the new tree keeps the old version", 
   t.is((await tried(['node', 'server.js'])).tag, 'prepared')
   await writeFile(join(lab.home.tree(two), 'run'), '#!/bin/sh\n', { mode: 0o755 })
   t.is((await tried(['./run'])).tag, 'prepared')
-  const said = await readFile(lab.home.runSpec(two), 'utf8')
-  t.ok(said.includes('"overridden":true'))
+  const stored = await readFile(lab.home.runSpec(two), 'utf8')
+  t.ok(stored.includes('"overridden":true'))
 })
 
 const rules = (change: object, more: object = {}): OtaJson =>
@@ -242,7 +243,7 @@ function plan(ota: OtaJson, schema: number): readonly [string, boolean] {
   return [back, transition]
 }
 
-test('how far a release can be taken back follows from what it says of its state', (t) => {
+test('the rollback mode follows from the state declaration', (t) => {
   t.alike(plan(rules({}), 2), ['code', false])
   t.alike(plan(rules({}), 1), ['none', true])
   t.alike(plan(rules({ downTo: [1] }), 1), ['snapshot', true])
@@ -253,7 +254,7 @@ test('how far a release can be taken back follows from what it says of its state
   }
 })
 
-test('two schemas never serve at once; a first install is looked at where it must be', (t) => {
+test('a schema change is exclusive; a first install is shadowed only if required', (t) => {
   const state = { class: 'append-only', schema: 2, from: [1], shared: true }
   const ota = decodeOtaJson(
     fromText(
@@ -268,20 +269,20 @@ test('two schemas never serve at once; a first install is looked at where it mus
     )
   )
   const spec = makeRunSpec({ release: one, ota }, noLocalApp, facts)
-  const of = (schema: number) =>
+  const planFrom = (schema: number) =>
     planOf({ spec, rules: ota.state, before: { schema, rules: null }, gen: '1-1' })
-  t.is(of(2).handover, 'overlap')
-  t.is(of(1).handover, 'exclusive')
+  t.is(planFrom(2).handover, 'overlap')
+  t.is(planFrom(1).handover, 'exclusive')
   const first = planOf({ spec, rules: ota.state, before: null, gen: '2-1' })
   t.alike([first.shadow, first.phoneHome, first.handover], ['off', 'off', 'overlap'])
   const strict = makeRunSpec({ release: one, ota }, { ...noLocalApp, shadow: 'require' }, facts)
   t.is(planOf({ spec: strict, rules: ota.state, before: null, gen: '2-1' }).shadow, 'require')
 })
 
-test('a node may refuse to migrate at all, and never leave a migration out', (t) => {
+test('a node that refuses migrations is ineligible for a migrating release', (t) => {
   try {
     makeRunSpec({ release: one, ota: rules({}) }, { ...noLocalApp, migrations: 'refuse' }, facts)
-    t.fail('it was taken')
+    t.fail('expected an error')
   } catch (error) {
     t.ok(isOtaError(error, 'NOT_ELIGIBLE'))
   }

@@ -1,3 +1,4 @@
+/** Caches that language runtimes write into a verified release tree. */
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { dirname, join } from 'node:path'

@@ -1,3 +1,4 @@
+/** Distinguishes a broken release from one that merely cannot run in the sandbox. */
 import { execFileSync } from 'node:child_process'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,14 +11,14 @@ const database = "require('net').connect(6390, '127.0.0.1')"
 const statePath = "process.env.OTA_STATE_DIR + '/data'"
 
 async function install(folder: string, old: string, next: string, ota: object = {}) {
-  const room = await ShadowRoom.open(folder)
-  const from = await room.live('old', { data: 'one' })
-  const live = room.home.places('old', from.gen).state
+  const fixture = await ShadowRoom.open(folder)
+  const from = await fixture.live('old', { data: 'one' })
+  const live = fixture.home.places('old', from.gen).state
   if (process.getuid?.() === 0) execFileSync('chown', ['-R', '1000:1000', live])
   const local = { env: { LIVE: live } }
-  await room.install('old', { from: { 'app.js': old, 'ota.json': otaOf(ota) }, local })
-  await room.install('next', { from: { 'app.js': next, 'ota.json': otaOf(ota) }, local })
-  return { room, from, data: () => readFileSync(join(live, 'data'), 'utf8') }
+  await fixture.install('old', { from: { 'app.js': old, 'ota.json': otaOf(ota) }, local })
+  await fixture.install('next', { from: { 'app.js': next, 'ota.json': otaOf(ota) }, local })
+  return { room: fixture, from, data: () => readFileSync(join(live, 'data'), 'utf8') }
 }
 
 test('a failure that the jail may have caused is inconclusive', slow, async (t) => {
@@ -34,8 +35,8 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
     ['fixed state path', fixedPath, fixedPath, {}]
   ] as const
   const done = cases.map(async ([name, old, next, ota]) => {
-    const { room, from, data } = await install(await t.tmp(), old, next, ota)
-    const { event, report } = await room.shadow('next', { from })
+    const { room: fixture, from, data } = await install(await t.tmp(), old, next, ota)
+    const { event, report } = await fixture.shadow('next', { from })
     t.is(event?.tag === 'shadowed' && event.shadow, 'unavailable', name)
     t.ok(report && showShadowReport(report)[0]?.startsWith('shadow inconclusive'), name)
     t.is(data(), 'one')
@@ -46,33 +47,33 @@ test('a failure that the jail may have caused is inconclusive', slow, async (t) 
 test('a broken release fails, even if it damages its copy of the state', slow, async (t) => {
   const old = `require('fs').readFileSync(${statePath}); ${serve}`
   const next = `require('fs').rmSync(${statePath}); process.exit(3)`
-  const { room, from } = await install(await t.tmp(), old, next, { state: { class: 'external' } })
-  const { event } = await room.shadow('next', { from })
+  const { room: fixture, from } = await install(await t.tmp(), old, next, { state: { class: 'external' } })
+  const { event } = await fixture.shadow('next', { from })
   t.alike(event, { tag: 'failed', op: 1, reason: 'exit' })
-  t.alike(room.events, [], 'the baseline is not announced as ready')
+  t.alike(fixture.events, [], 'the baseline is not announced as ready')
 })
 
 test('an app that appends to its state passes on a copy', slow, async (t) => {
   const appends = `require('fs').appendFileSync(${statePath}, 'two'); ${serve}`
   const ota = { state: { class: 'append-only' } }
-  const { room, from, data } = await install(await t.tmp(), serve, appends, ota)
-  t.is((await room.shadow('next', { from })).report?.shadow, 'pass')
+  const { room: fixture, from, data } = await install(await t.tmp(), serve, appends, ota)
+  t.is((await fixture.shadow('next', { from })).report?.shadow, 'pass')
   t.is(data(), 'one')
-  await room.live('old', { CORESTORE: '' })
-  t.ok((await room.shadow('next', { from })).report?.inconclusive, 'a corestore is never copied')
+  await fixture.live('old', { CORESTORE: '' })
+  t.ok((await fixture.shadow('next', { from })).report?.inconclusive, 'a corestore is never copied')
 })
 
 test('a skipped shadow leaves a report, which is validated when read', async (t) => {
-  const { room, from } = await install(await t.tmp(), serve, serve, {
+  const { room: fixture, from } = await install(await t.tmp(), serve, serve, {
     state: { class: 'external' }
   })
-  execFileSync('ln', ['data', 'link'], { cwd: room.home.places('old', from.gen).state })
-  await room.rehearsal().perform({ tag: 'snapshot', op: 1, release: 'next', from })
-  const read = async () => await readShadowReport(room.disk, room.home.path, 'next')
+  execFileSync('ln', ['data', 'link'], { cwd: fixture.home.places('old', from.gen).state })
+  await fixture.rehearsal().perform({ tag: 'snapshot', op: 1, release: 'next', from })
+  const read = async () => await readShadowReport(fixture.disk, fixture.home.path, 'next')
   const report = await read()
   t.ok(report && /^shadow skipped.*hard links/.test(showShadowReport(report).join(' ')))
   const change = async (fields: object) => {
-    const path = join(room.home.path, 'daemon/shadow/next.json')
+    const path = join(fixture.home.path, 'daemon/shadow/next.json')
     writeFileSync(path, JSON.stringify({ ...report, ...fields }))
     return await read()
   }

@@ -1,3 +1,4 @@
+/** Shadow runs: verdicts, probes, isolation and cleanup. */
 import { existsSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { createServer } from 'node:net'
 import { join } from 'node:path'
@@ -12,30 +13,30 @@ import { otaOf, serve, ShadowRoom, skip, stateful } from './shadows.ts'
 
 const slow = { skip, timeout: 180_000 }
 
-/** Answers and report of an app whose code is given. */
-async function fare(
+/** Runs `code` as an app in a shadow and returns the outcome and its reasons. */
+async function runShadow(
   folder: string,
   code: string,
-  more: object = {},
+  ota: object = {},
   how: Parameters<ShadowRoom['shadow']>[2] = {}
 ): Promise<{ said: string; why: string; room: ShadowRoom }> {
-  const room = await ShadowRoom.open(folder)
-  await room.install('app', { from: { 'app.js': code, 'ota.json': otaOf(more) } })
-  const { event, report } = await room.shadow('app', { phoneHome: 'off' }, how)
-  const said = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
-  return { said, why: report?.why.join('; ') ?? '', room }
+  const fixture = await ShadowRoom.open(folder)
+  await fixture.install('app', { from: { 'app.js': code, 'ota.json': otaOf(ota) } })
+  const { event, report } = await fixture.shadow('app', { phoneHome: 'off' }, how)
+  const outcome = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
+  return { said: outcome, why: report?.why.join('; ') ?? '', room: fixture }
 }
 
-test('a good version passes its shadow, and nothing of it is left', slow, async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
-  await room.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
-  const { event, report } = await room.shadow('good')
+test('a good version passes its shadow run, which is then cleaned up', slow, async (t) => {
+  const fixture = await ShadowRoom.open(await t.tmp())
+  await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
+  const { event, report } = await fixture.shadow('good')
   t.alike(event, { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'pass' })
-  t.alike(room.events, [{ tag: 'shadow-ready', op: 1 }])
-  t.alike(readdirSync(join(room.home.path, 'snapshots')), [])
+  t.alike(fixture.events, [{ tag: 'shadow-ready', op: 1 }])
+  t.alike(readdirSync(join(fixture.home.path, 'snapshots')), [])
   t.ok((report?.readyMs ?? 0) > 0)
   t.ok((report?.meters.rssBytes ?? 0) > 10_000_000, 'memory was metered')
-  t.ok((report?.meters.fds ?? 0) > 3, 'so were open files')
+  t.ok((report?.meters.fds ?? 0) > 3, 'open files were metered')
   t.is(report?.meters.pids, 1)
   t.alike(report?.why, [])
   const lines = report === null ? [] : showShadowReport(report)
@@ -43,7 +44,7 @@ test('a good version passes its shadow, and nothing of it is left', slow, async 
   t.comment(lines.join(' | '))
 })
 
-test('a version that stops who watches it fails, and keeps no node waiting', slow, async (t) => {
+test('a version that suspends its supervisor fails without hanging the node', slow, async (t) => {
   const code = `for (const name of require('fs').readdirSync('/proc')) {
       if (/^[0-9]+$/.test(name) && Number(name) !== process.pid) {
         try { process.kill(Number(name), 'SIGSTOP') } catch {}
@@ -51,16 +52,16 @@ test('a version that stops who watches it fails, and keeps no node waiting', slo
     }
     ${serve}`
   const quick = { startTimeout: 8, stop: { timeout: 1 } }
-  const { said, why } = await fare(await t.tmp(), code, quick, { slackMs: 0 })
-  t.is(said, 'exit')
+  const { said: outcome, why } = await runShadow(await t.tmp(), code, quick, { slackMs: 0 })
+  t.is(outcome, 'exit')
   t.is(why, 'the jail ended before its time')
 })
 
 test('a command probe gets the port in the shadow, as it does live', slow, async (t) => {
   const command = ['sh', '-c', 'test "$1" -eq "$PORT"', 'probe', '${PORT}']
   const ota = { handover: { proxy: 'bytes' }, health: { probe: { command } } }
-  const { said, why } = await fare(await t.tmp(), serve, ota)
-  t.is(said, 'shadowed pass', why)
+  const { said: outcome, why } = await runShadow(await t.tmp(), serve, ota)
+  t.is(outcome, 'shadowed pass', why)
 })
 
 test('a version finds its parameters in its shadow', slow, async (t) => {
@@ -70,30 +71,30 @@ test('a version finds its parameters in its shadow', slow, async (t) => {
     if (!same || JSON.parse(readFileSync(path, 'utf8')).rate !== 5) process.exit(9)
     ${serve}`
   const params = { rate: { type: 'integer', default: 5 } }
-  const { said, why } = await fare(await t.tmp(), code, {
+  const { said: outcome, why } = await runShadow(await t.tmp(), code, {
     params,
     start: ['node', 'app.js', '{params}']
   })
-  t.is(said, 'shadowed pass', why)
+  t.is(outcome, 'shadowed pass', why)
 })
 
-test('a version that fails in its shadow does so for its own named reason', slow, async (t) => {
+test('each kind of shadow failure has its own reason', slow, async (t) => {
   const folder = await t.tmp()
   const hang = 'setInterval(() => {}, 1000)'
-  // ready at its first answer, gone at its third: no clock decides what it is seen to do
-  const leaves = `let n = 0; const answer = (q, r) => { if (++n > 2) process.exit(0); r.end('ok') }
+  // Exits on the third request, so the result does not depend on timing.
+  const exitsLater = `let n = 0; const answer = (q, r) => { if (++n > 2) process.exit(0); r.end('ok') }
       require('http').createServer(answer).listen(8137, '127.0.0.1')`
-  const sick = `let n = 0; const answer = (q, r) => { r.statusCode = n++ > 2 ? 500 : 200; r.end() }
+  const unhealthy = `let n = 0; const answer = (q, r) => { r.statusCode = n++ > 2 ? 500 : 200; r.end() }
       require('http').createServer(answer).listen(8137, '127.0.0.1')`
-  const eats = `${serve} const kept = []; setInterval(() => kept.push(Buffer.alloc(2e7, 1)), 50)`
+  const leaks = `${serve} const kept = []; setInterval(() => kept.push(Buffer.alloc(2e7, 1)), 50)`
   const cases: readonly [string, string, object, string, string][] = [
     ['exits', 'process.exit(3)', {}, 'exit', 'it ended with 3 before it was ready'],
-    ['zero', leaves, { shadow: { window: 30 } }, 'exit', 'it ended with 0 while it was watched'],
+    ['zero', exitsLater, { shadow: { window: 30 } }, 'exit', 'it ended with 0 while it was watched'],
     ['hangs', hang, { startTimeout: 1 }, 'start-timeout', 'it was not ready after 1000 ms'],
-    ['sick', sick, { shadow: { window: 40 } }, 'health', 'its probes failed for 1000 ms'],
+    ['sick', unhealthy, { shadow: { window: 40 } }, 'health', 'its probes failed for 1000 ms'],
     [
       'eats',
-      eats,
+      leaks,
       { shadow: { window: 40 }, limits: { memory: 134217728 } },
       'over-limit',
       'memory'
@@ -106,8 +107,8 @@ test('a version that fails in its shadow does so for its own named reason', slow
       'the jail ended before its time'
     ]
   ]
-  const done = cases.map(async ([name, code, more, reason, why]) => {
-    const found = await fare(join(folder, name), code, more)
+  const done = cases.map(async ([name, code, ota, reason, why]) => {
+    const found = await runShadow(join(folder, name), code, ota)
     t.is(found.said, reason, name)
     t.ok(found.why.startsWith(why), found.why)
   })
@@ -115,17 +116,17 @@ test('a version that fails in its shadow does so for its own named reason', slow
 })
 
 test(
-  'sockets are given away, the control stream speaks, and a bad self-check counts',
+  'a shadow gets sockets and a control stream, and fails on a bad self-check',
   slow,
   async (t) => {
     const folder = await t.tmp()
-    const given = `
+    const level1App = `
     const { LISTEN_FDS, LISTEN_FDNAMES, LISTEN_PID, OTA_MODE, OTA_FD } = process.env
     if (LISTEN_FDS !== '1' || LISTEN_FDNAMES !== 'http') process.exit(9)
     if (Number(LISTEN_PID) !== process.pid) process.exit(7)
     if (OTA_MODE !== 'shadow') process.exit(8)
     require('http').createServer((q, r) => r.end('ok')).listen({ fd: 3 })`
-    const speaks = (answer: string): string => `${given}
+    const level2App = (answer: string): string => `${level1App}
     const stream = new (require('net').Socket)({ fd: Number(OTA_FD) })
     stream.on('data', (text) => {
       if (String(text).includes('OTA=shadow-check')) stream.write('OTA_HEALTH=${answer}\\n')
@@ -133,21 +134,21 @@ test(
     stream.write('READY=1\\n')`
     const listen = { handover: { class: 'exclusive' }, level: 2 }
     const cases: readonly [string, string, object, string][] = [
-      ['one', given, { ...listen, level: 1 }, 'shadowed pass'],
-      ['two', speaks('ok'), listen, 'shadowed pass'],
-      ['bad', speaks('bad:disk'), listen, 'health'],
-      ['mute', given, { ...listen, startTimeout: 1 }, 'start-timeout']
+      ['one', level1App, { ...listen, level: 1 }, 'shadowed pass'],
+      ['two', level2App('ok'), listen, 'shadowed pass'],
+      ['bad', level2App('bad:disk'), listen, 'health'],
+      ['mute', level1App, { ...listen, startTimeout: 1 }, 'start-timeout']
     ]
-    const done = cases.map(async ([name, code, more, said]) => {
-      const found = await fare(join(folder, name), code, more)
-      t.is(found.said, said, `${name}: ${found.why}`)
+    const done = cases.map(async ([name, code, ota, outcome]) => {
+      const found = await runShadow(join(folder, name), code, ota)
+      t.is(found.said, outcome, `${name}: ${found.why}`)
     })
     await Promise.all(done)
   }
 )
 
 test(
-  'the probe of a release is asked in the jail, and only what it may say is believed',
+  'the shadow probe runs in the jail, and its exit status decides the verdict',
   slow,
   async (t) => {
     const folder = await t.tmp()
@@ -162,23 +163,23 @@ test(
       ],
       ["require('http').get('http://127.0.0.1:8137', () => process.exit(0))", 'shadowed pass', '']
     ]
-    const done = cases.map(async ([probe, said, why], index) => {
-      const more = { shadow: { window: 1, probe: ['node', '-e', probe] } }
-      const found = await fare(join(folder, String(index)), serve, more)
-      t.alike([found.said, found.why], [said, why], probe)
+    const done = cases.map(async ([probe, outcome, why], index) => {
+      const ota = { shadow: { window: 1, probe: ['node', '-e', probe] } }
+      const found = await runShadow(join(folder, String(index)), serve, ota)
+      t.alike([found.said, found.why], [outcome, why], probe)
     })
     await Promise.all(done)
   }
 )
 
-test('where no jail can be made the answer is unavailable, and never a pass', async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
-  await room.install('good', { from: 'good' })
+test('without a jail the verdict is unavailable', async (t) => {
+  const fixture = await ShadowRoom.open(await t.tmp())
+  await fixture.install('good', { from: 'good' })
   const none = await findJail({ kinds: ['unshare'], path: '/nowhere' })
   t.alike(none, { tag: 'none', why: 'unshare is not installed' })
   const without = { jail: async () => await Promise.resolve(none) }
   for (const policy of ['prefer', 'require'] as const) {
-    const { event, report } = await room.shadow(
+    const { event, report } = await fixture.shadow(
       'good',
       { shadow: policy, phoneHome: policy },
       without
@@ -188,20 +189,20 @@ test('where no jail can be made the answer is unavailable, and never a pass', as
     t.is(report?.phoneHome, 'unavailable')
     t.ok(report?.why[0]?.startsWith('there is no jail'))
   }
-  const off = await room.shadow('good', { shadow: 'off', phoneHome: 'prefer' }, without)
+  const off = await fixture.shadow('good', { shadow: 'off', phoneHome: 'prefer' }, without)
   t.alike(off.event, { tag: 'shadowed', op: 3, shadow: 'off', phoneHome: 'unavailable' })
-  const found = await probeCapabilities({ folder: room.home.path, path: '/nowhere' })
+  const found = await probeCapabilities({ folder: fixture.home.path, path: '/nowhere' })
   t.alike([found.jail, found.has.userns, found.has['netwatch-full']], [null, false, false])
   t.is(found.bits & 0b1_1111, 0)
 })
 
 test(
-  'where the network cannot be watched, the shadow passes and the look does not',
+  'without egress monitoring the shadow passes and phone-home is unavailable',
   slow,
   async (t) => {
-    const room = await ShadowRoom.open(await t.tmp())
-    await room.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
-    const { event } = await room.shadow(
+    const fixture = await ShadowRoom.open(await t.tmp())
+    await fixture.install('good', { from: 'good', ota: { shadow: { window: 1 } } })
+    const { event } = await fixture.shadow(
       'good',
       {},
       { watches: async () => await Promise.resolve(null) }
@@ -210,7 +211,7 @@ test(
   }
 )
 
-test('what a shadow needs of a machine is asked once, and said as it is', slow, async (t) => {
+test('shadow capabilities are detected once and match the host', slow, async (t) => {
   const here = shadowMeans()
   const [one, two] = [await here.jail(), await here.jail()]
   t.is(one, two)
@@ -223,53 +224,53 @@ test('what a shadow needs of a machine is asked once, and said as it is', slow, 
   t.is(nowhere.tag, 'none')
 })
 
-test('a shadow that is ended says nothing more and leaves nothing', slow, async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
+test('a cancelled shadow emits no result and is cleaned up', slow, async (t) => {
+  const fixture = await ShadowRoom.open(await t.tmp())
   const mark = `upswell-mark-${process.pid}`
-  const more = { shadow: { window: 60 }, start: ['node', 'app.js', mark] }
-  await room.install('app', { from: { 'app.js': serve, 'ota.json': otaOf(more) } })
+  const ota = { shadow: { window: 60 }, start: ['node', 'app.js', mark] }
+  await fixture.install('app', { from: { 'app.js': serve, 'ota.json': otaOf(ota) } })
   const waiting: (() => void)[] = []
   const ready = new Promise<void>((resolve) => {
     waiting.push(resolve)
   })
-  const rehearsal = room.rehearsal({ onEvent: () => waiting.forEach((wake) => wake()) })
-  const asked = { op: 7, release: 'app', from: null }
-  await rehearsal.perform({ tag: 'snapshot', ...asked })
-  const answer = rehearsal.perform({ tag: 'shadow', ...asked, shadow: 'prefer', phoneHome: 'off' })
+  const rehearsal = fixture.rehearsal({ onEvent: () => waiting.forEach((wake) => wake()) })
+  const request = { op: 7, release: 'app', from: null }
+  await rehearsal.perform({ tag: 'snapshot', ...request })
+  const answer = rehearsal.perform({ tag: 'shadow', ...request, shadow: 'prefer', phoneHome: 'off' })
   await ready
-  t.ok(running(mark), 'it runs')
+  t.ok(isRunning(mark), 'it runs')
   t.is(await rehearsal.perform({ tag: 'end-shadow', op: 7 }), null)
   t.is(await answer, null)
-  t.absent(running(mark), 'and is gone')
-  t.absent(existsSync(join(room.home.path, 'snapshots', '7')))
+  t.absent(isRunning(mark), 'and is gone')
+  t.absent(existsSync(join(fixture.home.path, 'snapshots', '7')))
 })
 
 test('in its shadow a version sees no live state, socket, key or process', slow, async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
+  const fixture = await ShadowRoom.open(await t.tmp())
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   const { port } = server.address() as { port: number }
   let reached = false
   server.on('connection', () => (reached = true))
-  writeFileSync(join(room.home.path, 'secret'), 'key', { mode: 0o644 })
-  const from = await room.live('old', { users: 'alice' })
+  writeFileSync(join(fixture.home.path, 'secret'), 'key', { mode: 0o644 })
+  const from = await fixture.live('old', { users: 'alice' })
   const code = `${serve}
     const fs = require('fs')
     const tried = { pids: fs.readdirSync('/proc').filter((n) => /^[0-9]+$/.test(n)).length }
-    for (const path of ['${room.home.path}/secret', '/root', '/home', '/etc/shadow', '/var/lib']) {
+    for (const path of ['${fixture.home.path}/secret', '/root', '/home', '/etc/shadow', '/var/lib']) {
       try { fs.statSync(path); tried[path] = 'seen' } catch {}
     }
-    const live = '${room.home.path}/state/1-1/users'
+    const live = '${fixture.home.path}/state/1-1/users'
     try { tried.live = fs.readFileSync(live, 'utf8').includes('alice') } catch {}
     tried.copy = fs.readFileSync(process.env.OTA_STATE_DIR + '/users', 'utf8')
     tried.env = Object.keys(process.env).filter((n) => n.startsWith('UPSWELL')).length
     require('net').connect(${port}, '127.0.0.1').on('error', () => {})
     fs.writeFileSync(process.env.OTA_STATE_DIR + '/seen.json', JSON.stringify(tried))
     console.log(JSON.stringify(tried))`
-  await room.install('old', { from: { 'app.js': serve, 'ota.json': otaOf(stateful) } })
-  await room.install('app', { from: { 'app.js': code, 'ota.json': otaOf(stateful) } })
+  await fixture.install('old', { from: { 'app.js': serve, 'ota.json': otaOf(stateful) } })
+  await fixture.install('app', { from: { 'app.js': code, 'ota.json': otaOf(stateful) } })
   process.env['UPSWELL_SECRET'] = 'secret'
-  const { report } = await room.shadow('app', { from })
+  const { report } = await fixture.shadow('app', { from })
   delete process.env['UPSWELL_SECRET']
   server.close()
   t.is(report?.shadow, 'pass', report?.why.join('; ') ?? '')
@@ -277,12 +278,12 @@ test('in its shadow a version sees no live state, socket, key or process', slow,
   t.ok(seen.pids < 8, `${seen.pids} processes`)
   t.alike({ ...seen, pids: 0 }, { pids: 0, live: false, copy: 'alice', env: 0 })
   t.absent(reached, 'the machine was not reached over its loopback')
-  t.absent(existsSync(join(room.home.places('old', '1-1').state, 'seen.json')))
+  t.absent(existsSync(join(fixture.home.places('old', '1-1').state, 'seen.json')))
   t.is(report?.state?.consistency, 'still')
-  t.is(readFileSync(join(room.home.path, 'secret'), 'utf8'), 'key')
+  t.is(readFileSync(join(fixture.home.path, 'secret'), 'utf8'), 'key')
 })
 
-test('limits are compared by what was metered, the first that is broken is told', (t) => {
+test('the first exceeded limit is reported', (t) => {
   const none = { memory: null, pids: null, nofile: null, disk: null }
   const meters = { rssBytes: 10, cpuMs: 5, pids: 3, fds: 4, writtenBytes: 9 }
   t.is(overLimit(meters, none), null)
@@ -290,7 +291,7 @@ test('limits are compared by what was metered, the first that is broken is told'
   t.is(overLimit(meters, { ...none, pids: 2, disk: 1 }), 'processes: 3, at most 2')
 })
 
-test('what changed in a bait is told by name, its top only where nothing else is', (t) => {
+test('decoy state changes are listed by path, and the root only as a fallback', (t) => {
   const before = new Map([
     ['', '1'],
     ['a', '1'],
@@ -310,7 +311,7 @@ test('what changed in a bait is told by name, its top only where nothing else is
   t.alike(changedPaths(before, new Map([...before, ['', '2']])), ['.'])
 })
 
-function running(mark: string): boolean {
+function isRunning(mark: string): boolean {
   return readdirSync('/proc').some((pid) => {
     if (!/^[0-9]+$/.test(pid) || Number(pid) === process.pid) return false
     try {

@@ -1,3 +1,4 @@
+/** Helpers for running shadows without a daemon. */
 import { chmod, cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Facts as LogFacts } from '../../lib/base/errors.ts'
@@ -23,7 +24,7 @@ import type { Event } from '../../lib/cutover/events.ts'
 import type { Pair } from '../../lib/records/pointer.ts'
 
 export const jail = await findJail({ kinds: ['unshare'] })
-/** Containers and hardened kernels permit no namespaces: there is nothing to run then. */
+/** Containers and hardened kernels may not allow namespaces. */
 export const skip = jail.tag === 'none'
 
 /** `ota.json` of an app that is written in the test itself. */
@@ -40,11 +41,11 @@ export const otaOf = (more: object = {}): string =>
     ...more
   })
 
-/** Serves at the address of `ota`. */
+/** Source of a server that listens on the default address above. */
 export const serve =
   "require('http').createServer((q, r) => r.end('ok')).listen(8137, '127.0.0.1');"
 
-/** State of a version that runs, unchanged by the next one. */
+/** `ota.json` fields for a stateful app whose schema does not change. */
 export const stateful = {
   state: { class: 'snapshot', schema: 1, from: [1] },
   check: { run: ['node', 'check.js'] }
@@ -55,14 +56,14 @@ type Json = Readonly<Record<string, unknown>>
 interface App {
   /** Folder below `fixtures/apps`, or the files themselves. */
   readonly from: string | Readonly<Record<string, string>>
-  /** Laid over its `ota.json`. */
+  /** Overrides for its `ota.json`. */
   readonly ota?: Json
   readonly local?: Partial<LocalApp>
 }
 
 type Options = Partial<RehearsalOptions>
 
-/** A home with versions and states, where shadows are run without a daemon around them. */
+/** A home in which tests install releases and run shadows. */
 export class ShadowRoom {
   readonly home: Home
   readonly disk = realDisk()
@@ -75,13 +76,13 @@ export class ShadowRoom {
   }
 
   static async open(folder: string): Promise<ShadowRoom> {
-    // the user of a jail has to get here where we are root
+    // When running as root, the jail's user must be able to reach this folder.
     await mkdir(folder, { recursive: true })
     await chmod(folder, 0o755)
-    const room = new ShadowRoom(folder)
-    await mkdir(room.home.path, { mode: 0o700 })
-    await room.home.prepare()
-    return room
+    const fixture = new ShadowRoom(folder)
+    await mkdir(fixture.home.path, { mode: 0o700 })
+    await fixture.home.prepare()
+    return fixture
   }
 
   async install(release: string, { from, ota = {}, local = {} }: App): Promise<void> {
@@ -99,7 +100,7 @@ export class ShadowRoom {
     await writeRunSpec(this.disk, this.home.runSpec(release), spec)
   }
 
-  /** A live state for what runs. */
+  /** Writes live state for the running release. */
   async live(release: string, files: Readonly<Record<string, string>>): Promise<Pair> {
     const gen = '1-1'
     const folder = this.home.places(release, gen).state
@@ -123,26 +124,26 @@ export class ShadowRoom {
     })
   }
 
-  /** Copy, rehearsal and shadow of one op, to its end; everything is removed after it. */
+  /** Runs snapshot, rehearsal and shadow for one operation, then cleans up. */
   async shadow(
     release: string,
-    how: Partial<RehearsalCommand & { tag: 'shadow' }> = {},
+    overrides: Partial<RehearsalCommand & { tag: 'shadow' }> = {},
     options: Options = {}
   ): Promise<{ readonly event: Event | null; readonly report: ShadowReport | null }> {
     const op = ++this.#op
     const rehearsal = this.rehearsal(options)
-    const asked = { op, release, from: how.from ?? null }
-    await rehearsal.perform({ tag: 'snapshot', ...asked })
-    await rehearsal.perform({ tag: 'rehearse', ...asked })
-    const looks = { shadow: 'prefer', phoneHome: 'prefer', ...how } as const
-    const event = timeless(await rehearsal.perform({ ...looks, tag: 'shadow', ...asked }))
+    const request = { op, release, from: overrides.from ?? null }
+    await rehearsal.perform({ tag: 'snapshot', ...request })
+    await rehearsal.perform({ tag: 'rehearse', ...request })
+    const policies = { shadow: 'prefer', phoneHome: 'prefer', ...overrides } as const
+    const event = withoutTiming(await rehearsal.perform({ ...policies, tag: 'shadow', ...request }))
     await rehearsal.perform({ tag: 'end-shadow', op })
     return { event, report: await readShadowReport(this.disk, this.home.path, release) }
   }
 }
 
-/** How long it took to be ready is in the report, and different each time. */
-function timeless(event: Event | null): Event | null {
+/** Strips the variable startup time so that events can be compared. */
+function withoutTiming(event: Event | null): Event | null {
   if (event?.tag !== 'shadowed') return event
   const { tag, op, shadow, phoneHome } = event
   return { tag, op, shadow, phoneHome }

@@ -1,3 +1,4 @@
+/** State snapshots by reflink, overlay or plain copy. */
 import { execFileSync } from 'node:child_process'
 import {
   existsSync,
@@ -27,7 +28,7 @@ import { skipTest } from '../tools/skip.ts'
 
 const clock = realClock()
 
-function lay(folder: string): string {
+function writeState(folder: string): string {
   const from = join(folder, 'live')
   mkdirSync(join(from, 'deep/er'), { recursive: true })
   writeFileSync(join(from, 'a'), 'one')
@@ -35,13 +36,13 @@ function lay(folder: string): string {
   return from
 }
 
-function whyOf(result: CopyResult): string {
+function reasonOf(result: CopyResult): string {
   return result.tag === 'unavailable' ? result.why : ''
 }
 
-test('a copy of a state holds what the state held, and says how it was made', async (t) => {
+test('a snapshot has the same contents and reports its method', async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
+  const from = writeState(folder)
   symlinkSync('/etc/passwd', join(from, 'link'))
   const shares = await canReflink(from, folder)
   const result = await copyState(from, join(folder, 'into'), { still: false })
@@ -51,14 +52,14 @@ test('a copy of a state holds what the state held, and says how it was made', as
   t.alike([bytes, files], [6, 2])
   t.is(readFileSync(join(path, 'deep/er/b'), 'utf8'), 'two')
   t.is(lstatSync(join(path, 'deep/er/b')).mode & 0o777, 0o640)
-  t.is(readlinkSync(join(path, 'link')), '/etc/passwd', 'a link is copied, not what it leads to')
+  t.is(readlinkSync(join(path, 'link')), '/etc/passwd', 'symlinks are not followed')
   writeFileSync(join(path, 'a'), 'changed')
   t.is(readFileSync(join(from, 'a'), 'utf8'), 'one', 'the state itself never sees a write')
 })
 
-test('two names of a file, and what is no state, are no part of a copy', async (t) => {
+test('sockets are skipped and hard links are refused', async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
+  const from = writeState(folder)
   const server = createServer()
   await new Promise<void>((resolve) => server.listen(join(from, 'socket'), resolve))
   const result = await copyState(from, join(folder, 'into'), { still: false })
@@ -67,45 +68,45 @@ test('two names of a file, and what is no state, are no part of a copy', async (
   t.absent(readdirSync(result.copy.path).includes('socket'))
   linkSync(join(from, 'a'), join(folder, 'elsewhere'))
   const refused = await copyState(from, join(folder, 'again'), { still: false })
-  t.is(whyOf(refused), 'the state is not copied: "a" has 2 names (hard links)')
+  t.is(reasonOf(refused), 'the state is not copied: "a" has 2 names (hard links)')
   t.absent(existsSync(join(folder, 'again')))
 })
 
 test('a corestore is left out of a copy: two writers of one log would fork it', async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
+  const from = writeState(folder)
   mkdirSync(join(from, 'store/cores'), { recursive: true })
   writeFileSync(join(from, 'store/CORESTORE'), '')
   writeFileSync(join(from, 'store/cores/1'), 'log')
   const result = await copyState(from, join(folder, 'into'), { still: true })
   if (result.tag !== 'copied') return t.fail(result.why)
   t.alike(result.copy.excluded, ['store'])
-  t.not(result.copy.how, 'overlay', 'a layer would show it')
+  t.not(result.copy.how, 'overlay', 'an overlay would expose it')
   t.absent(existsSync(join(result.copy.path, 'store')))
   t.is(readFileSync(join(result.copy.path, 'a'), 'utf8'), 'one')
 })
 
-test('without shared blocks, a layer or room there is no copy, with every reason', async (t) => {
+test('when no method works, the reason for each is reported', async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
+  const from = writeState(folder)
   const result = await copyState(from, join(folder, 'into'), {
     still: false,
     ways: ['overlay', 'copy'],
     maxBytes: 5
   })
   const why = 'overlay: the state is in use; copy: it has 6 bytes, at most 5 are copied'
-  t.is(whyOf(result), `the state cannot be copied: ${why}`)
+  t.is(reasonOf(result), `the state cannot be copied: ${why}`)
   t.absent(existsSync(join(folder, 'into')), 'nothing of it is left')
 })
 
 const isRoot = process.getuid?.() === 0
 
 test(
-  'a copy needs 1.2 times its size, and a small disk has it not',
+  'a copy needs 1.2 times its size in free space',
   { skip: !isRoot },
   async (t) => {
     const folder = await t.tmp()
-    const from = lay(folder)
+    const from = writeState(folder)
     writeFileSync(join(from, 'large'), Buffer.alloc(900 * 1_024))
     const disk = join(folder, 'disk')
     mkdirSync(disk)
@@ -114,8 +115,8 @@ test(
       const into = join(disk, 'into')
       const result = await copyState(from, into, { still: false, ways: ['copy'] })
       t.ok(
-        whyOf(result).startsWith('the state cannot be copied: copy: it needs 1.1 MB of free disk'),
-        whyOf(result)
+        reasonOf(result).startsWith('the state cannot be copied: copy: it needs 1.1 MB of free disk'),
+        reasonOf(result)
       )
       t.alike(readdirSync(disk), [])
     } finally {
@@ -124,20 +125,20 @@ test(
   }
 )
 
-test('a layer over a stopped state takes every write of a jail', { skip }, async (t) => {
+test('an overlay on stopped state captures all writes of a jail', { skip }, async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
-  if (jail.tag === 'none' || !(await canOverlay(folder))) return skipTest(t, 'no layers here')
+  const from = writeState(folder)
+  if (jail.tag === 'none' || !(await canOverlay(folder))) return skipTest(t, 'needs overlayfs')
   truncateSync(join(from, 'a'), 64 * MIB)
   if (isRoot) {
     const other = await copyState(from, join(folder, 'other'), { still: true, ways: ['overlay'] })
-    t.ok(whyOf(other).endsWith('its files are not of the user that a jail has'), whyOf(other))
+    t.ok(reasonOf(other).endsWith('its files are not of the user that a jail has'), reasonOf(other))
     execFileSync('chown', ['-R', '65534:65534', from])
   }
   const start = clock.steadyMs()
   const result = await copyState(from, join(folder, 'into'), { still: true, ways: ['overlay'] })
   t.comment(`layer over 64 MiB: ${Math.round(clock.steadyMs() - start)} ms`)
-  if (result.tag !== 'copied' || result.copy.layer === null) return t.fail(whyOf(result))
+  if (result.tag !== 'copied' || result.copy.layer === null) return t.fail(reasonOf(result))
   const { path, layer } = result.copy
   const node = await ownNode()
   const end = await stayInJail(
@@ -160,23 +161,23 @@ test('a layer over a stopped state takes every write of a jail', { skip }, async
     { onBegin: () => undefined, onLine: () => undefined }
   )
   t.is(readFileSync(join(layer.upper, 'new'), 'utf8'), 'new\n')
-  t.is(readFileSync(join(from, 'deep/er/b'), 'utf8'), 'two', 'below, nothing changed')
+  t.is(readFileSync(join(from, 'deep/er/b'), 'utf8'), 'two', 'the lower layer is unchanged')
   t.absent(existsSync(join(from, 'new')))
   t.is(end.output, 'twoa\ndeep\nnew\n')
-  // the kernel leaves a folder without any rights behind, which a home knows to remove
+  // Overlayfs leaves a folder with mode 000, which removal must handle.
   await realDisk().remove(join(folder, 'into'))
   t.absent(existsSync(join(folder, 'into')))
 })
 
-test('an app that is to stand still must say so, and the copy must fit into that', async (t) => {
+test('a freeze must be acknowledged, and the copy must finish within it', async (t) => {
   const folder = await t.tmp()
-  const from = lay(folder)
+  const from = writeState(folder)
   const calls: string[] = []
-  const app = (says: boolean, waitMs = 0) => ({
+  const app = (acknowledges: boolean, waitMs = 0) => ({
     freeze: async () => {
       calls.push('freeze')
       await Promise.resolve()
-      return says
+      return acknowledges
     },
     thaw: async () => {
       calls.push(`thaw ${waitMs}`)
@@ -188,13 +189,13 @@ test('an app that is to stand still must say so, and the copy must fit into that
   const frozen = await take('one', { app: app(true) })
   t.alike([frozen.tag, frozen.consistency], ['copied', 'freeze'])
   const silent = await take('two', { app: app(false) })
-  t.is(whyOf(silent), 'the app did not say that it stands still')
+  t.is(reasonOf(silent), 'the app did not say that it stands still')
   t.alike(calls, ['freeze', 'thaw 0', 'freeze', 'thaw 0'], 'it is thawed either way')
   const still = await take('three', {})
-  t.alike([still.tag, still.consistency], ['copied', 'still'], 'what does not run stands still')
+  t.alike([still.tag, still.consistency], ['copied', 'still'], 'a stopped app needs no freeze')
   const crash = await take('four', { asked: 'crash', app: app(true) })
   t.alike([crash.tag, crash.consistency], ['copied', 'crash'])
-  t.is(calls.length, 4, 'nobody is asked for a copy as after a crash')
+  t.is(calls.length, 4, 'a crash-consistent copy does not freeze')
   let ms = 0
   const slow = { ...clock, steadyMs: () => (ms += 600) }
   const late = await takeSnapshot(slow, from, join(folder, 'five'), {
@@ -207,5 +208,5 @@ test('an app that is to stand still must say so, and the copy must fit into that
     asked: 'freeze',
     app: app(true)
   })
-  t.is(whyOf(missed), 'the copy took 1100 ms, and the app stands still for 1000')
+  t.is(reasonOf(missed), 'the copy took 1100 ms, and the app stands still for 1000')
 })

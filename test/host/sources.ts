@@ -1,3 +1,4 @@
+/** Source trees, recipes and git repositories for build tests. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { dirname, join } from 'node:path'
@@ -11,7 +12,7 @@ export const jail: Jail | null = await findJail().then((found) =>
   found.tag === 'jail' ? found.jail : null
 )
 
-/** Whether there is a git: without one there is nothing to open. */
+/** Whether git is installed. */
 export const hasGit = ((): boolean => {
   try {
     execFileSync('git', ['--version'])
@@ -42,7 +43,7 @@ fs.writeFileSync('dist/main.js', dependency + '// ' + process.env.SOURCE_DATE_EP
 fs.copyFileSync('ota.json', 'dist/ota.json')
 `
 
-export function recipe(more: object = {}): string {
+export function recipe(overrides: object = {}): string {
   const path = 'vendor/hello.js'
   return JSON.stringify({
     build: 1,
@@ -53,7 +54,7 @@ export function recipe(more: object = {}): string {
     vendor: ['vendor'],
     dependencies: [{ path, hash: toHex(hash([fromText(vendored)])) }],
     timeout: 60,
-    ...more
+    ...overrides
   })
 }
 
@@ -72,9 +73,9 @@ export function layFiles(folder: string, files: Files): void {
 }
 
 export function git(folder: string, ...args: readonly string[]): string {
-  const who = ['-c', 'user.name=a', '-c', 'user.email=a@localhost', '-c', 'init.defaultBranch=main']
+  const config = ['-c', 'user.name=a', '-c', 'user.email=a@localhost', '-c', 'init.defaultBranch=main']
   const env = { PATH: process.env['PATH'], HOME: folder, GIT_CONFIG_NOSYSTEM: '1' }
-  return execFileSync('git', [...who, ...args], { cwd: folder, env, encoding: 'utf8' }).trim()
+  return execFileSync('git', [...config, ...args], { cwd: folder, env, encoding: 'utf8' }).trim()
 }
 
 /** A repository with these files in one commit, and a tag at it. */

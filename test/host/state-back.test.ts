@@ -1,3 +1,4 @@
+/** Rolling state back after a migration. */
 import { existsSync } from 'node:fs'
 import test, { type TestContext } from 'brittle'
 import type { Event } from '../../lib/cutover/events.ts'
@@ -10,7 +11,7 @@ interface OnTrial {
   readonly to: Pair
 }
 
-/** The second version on trial, on state of its own that it has written to. */
+/** Puts the second version on trial, with new data in its migrated state. */
 async function onTrial(t: TestContext, state: object, down = 'tools/down.js'): Promise<OnTrial> {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada', bob: 'Bob' })
@@ -27,54 +28,54 @@ async function onTrial(t: TestContext, state: object, down = 'tools/down.js'): P
   return { lab, from, to: { release: two, gen: sealed.gen } }
 }
 
-async function back({ lab, from, to }: OnTrial): Promise<Event> {
+async function migrateDown({ lab, from, to }: OnTrial): Promise<Event> {
   return await lab.state.perform({ tag: 'down', op: 2, release: two, from: to, to: from })
 }
 
 test(
-  'what was written since the hand-over comes back with the version before',
+  'a down migration keeps data written since the handover',
   { skip },
   async (t) => {
     const trial = await onTrial(t, { downTo: [1] })
     const { lab, from, to } = trial
-    t.alike(await back(trial), { tag: 'sealed', op: 2, gen: '1-3' })
+    t.alike(await migrateDown(trial), { tag: 'sealed', op: 2, gen: '1-3' })
     const store = lab.store(one, '1-3')
     t.alike([store.ids(), store.get('eve')], [['ada', 'bob', 'eve'], 'Eve'])
     t.is((await lab.home.gens.metaOf('1-3'))?.from, to.gen, 'a third generation')
     await lab.flip({ op: 2, release: one, gen: '1-3', phase: 'committed', prev: null })
     await lab.files.perform({ tag: 'gc', keep: [one] })
-    t.alike(await lab.home.gens.rejected(), [to.gen], 'with the profiles that nobody reads now')
+    t.alike(await lab.home.gens.rejected(), [to.gen], 'the abandoned generation is kept')
     t.ok(existsSync(lab.home.gens.path(to.gen)))
     t.absent(existsSync(lab.home.gens.path(from.gen)))
   }
 )
 
 test(
-  'without a way down the state before is had again only where a loss is accepted',
+  'without a down migration, rollback needs lossOk',
   { skip },
   async (t) => {
     const closed = await onTrial(t, {})
-    t.alike(await back(closed), { tag: 'failed', op: 2, reason: 'migrate' })
+    t.alike(await migrateDown(closed), { tag: 'failed', op: 2, reason: 'migrate' })
     t.alike(closed.lab.store(two, closed.to.gen).ids(), ['ada', 'bob', 'eve'], 'it is still there')
     const open = await onTrial(t, { lossOk: true })
-    t.alike(await back(open), { tag: 'sealed', op: 2, gen: open.from.gen })
+    t.alike(await migrateDown(open), { tag: 'sealed', op: 2, gen: open.from.gen })
     const before = open.lab.store(one, open.from.gen)
     t.alike(before.ids(), ['ada', 'bob'], 'it was never touched')
     await open.lab.flip({ op: 2, ...open.from, phase: 'committed', prev: null })
-    t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'what stays behind is kept')
+    t.alike(await open.lab.home.gens.rejected(), [open.to.gen], 'the abandoned generation is kept')
   }
 )
 
-test('a way down that fails is no way, and what it made is gone', { skip }, async (t) => {
+test('a failed down migration is cleaned up and counts as missing', { skip }, async (t) => {
   const trial = await onTrial(t, { downTo: [1] }, 'tools/no-such.js')
-  t.alike(await back(trial), { tag: 'failed', op: 2, reason: 'migrate' })
+  t.alike(await migrateDown(trial), { tag: 'failed', op: 2, reason: 'migrate' })
   t.absent(existsSync(trial.lab.home.gens.path('1-3')))
   t.ok(existsSync(trial.lab.home.gens.path(trial.to.gen)))
   const accepted = await onTrial(t, { downTo: [1], lossOk: true }, 'tools/no-such.js')
-  t.alike(await back(accepted), { tag: 'sealed', op: 2, gen: accepted.from.gen })
+  t.alike(await migrateDown(accepted), { tag: 'sealed', op: 2, gen: accepted.from.gen })
 })
 
-test('where the generation never changed, the code alone goes back', async (t) => {
+test('with an unchanged generation only the code is rolled back', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(two, 'stateful-1')

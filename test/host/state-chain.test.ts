@@ -1,3 +1,4 @@
+/** Consecutive migrations of a running app. */
 import test from 'brittle'
 import { Conductor } from './conductor.ts'
 import { skip } from './state-lab.ts'

@@ -1,3 +1,4 @@
+/** Comparison of record counts and hashes per kind of state, before and after a migration. */
 import test from 'brittle'
 import { lostKind, resultFault, type Side } from '../../lib/host/state/account.ts'
 import type { CheckResult } from '../../lib/records/ota-json/result.ts'
@@ -7,7 +8,7 @@ type Kinds = Readonly<Record<string, Partial<Kind>>>
 type Counts = Readonly<Record<string, number | readonly [number, string]>>
 
 function side(kinds: Kinds, counts: Counts | null, schema = 1): Side {
-  const usual = { is: 'durable', count: 'same' } as const
+  const defaults = { is: 'durable', count: 'same' } as const
   const rules: StateRules = {
     class: 'snapshot',
     schema,
@@ -17,20 +18,20 @@ function side(kinds: Kinds, counts: Counts | null, schema = 1): Side {
     shared: false,
     snapshot: 'crash',
     retired: [],
-    kinds: new Map(Object.entries(kinds).map(([name, kind]) => [name, { ...usual, ...kind }]))
+    kinds: new Map(Object.entries(kinds).map(([name, kind]) => [name, { ...defaults, ...kind }]))
   }
   return { rules, found: counts === null ? null : result(counts, schema) }
 }
 
 function result(counts: Counts, schema: number): CheckResult {
-  const kinds = Object.entries(counts).map(([name, one]) => {
-    const [count, hash] = typeof one === 'number' ? [one, null] : one
+  const kinds = Object.entries(counts).map(([name, value]) => {
+    const [count, hash] = typeof value === 'number' ? [value, null] : value
     return [name, { count, hash }] as const
   })
   return { schema, kinds: new Map(kinds) }
 }
 
-const stays = (): boolean => false
+const noneRetired = (): boolean => false
 const users = { users: {} }
 
 test('a check has to count every durable kind, no other, and find its own schema', (t) => {
@@ -46,7 +47,7 @@ test('a check has to count every durable kind, no other, and find its own schema
   t.is(resultFault(other), 'the check found schema 2, the version has 1')
 })
 
-test('kinds are compared by the rule of the version that declares the new state', (t) => {
+test('counts are compared by the rule of the new version', (t) => {
   const after = (count: Kind['count'], now: number) => side({ users: { count } }, { users: now }, 2)
   const before = side(users, { users: 3 })
   const cases: readonly (readonly [Kind['count'], number, boolean])[] = [
@@ -57,40 +58,40 @@ test('kinds are compared by the rule of the version that declares the new state'
     ['atLeast', 2, false],
     ['any', 0, true]
   ]
-  for (const [count, now, holds] of cases) {
-    t.is(lostKind(before, after(count, now), stays) === null, holds, `${count} ${now}`)
+  for (const [count, now, passes] of cases) {
+    t.is(lostKind(before, after(count, now), noneRetired) === null, passes, `${count} ${now}`)
   }
-  t.is(lostKind(before, after('same', 2), stays), 'kind "users" counted 3 before and 2 after')
+  t.is(lostKind(before, after('same', 2), noneRetired), 'kind "users" counted 3 before and 2 after')
 })
 
-test('a kind that is nowhere any more is lost, unless it was named as one that goes', (t) => {
+test('a missing kind is lost unless it is retired', (t) => {
   const before = side({ users: {}, index: {} }, { users: 3, index: 9 })
   const after = side(users, { users: 3 }, 2)
-  t.is(lostKind(before, after, stays), 'kind "index" is neither kept nor retired')
+  t.is(lostKind(before, after, noneRetired), 'kind "index" is neither kept nor retired')
   t.is(
     lostKind(before, after, (name) => name === 'index'),
     null
   )
   const empty = side(users, {}, 2)
-  t.is(lostKind(side(users, { users: 3 }), empty, stays), 'kind "users" is gone')
+  t.is(lostKind(side(users, { users: 3 }), empty, noneRetired), 'kind "users" is gone')
   const cache = side({ cache: { is: 'ephemeral' } }, { cache: 3 })
-  t.is(lostKind(cache, side({}, {}, 2), stays), null, 'what is ephemeral may vanish')
+  t.is(lostKind(cache, side({}, {}, 2), noneRetired), null, 'ephemeral kinds may vanish')
   const inPlace = side({ users: { is: 'inPlace' } }, {}, 2)
   t.is(
-    lostKind(side(users, { users: 3 }), inPlace, stays),
+    lostKind(side(users, { users: 3 }), inPlace, noneRetired),
     null,
-    'and what is in place stays there'
+    'in-place kinds are not counted'
   )
 })
 
-test('where both give a hash of what has to be the same, it has to be equal', (t) => {
+test('hashes must match for an unchanged kind when both sides have one', (t) => {
   const before = side(users, { users: [3, 'aa'] })
-  t.is(lostKind(before, side(users, { users: [3, 'aa'] }), stays), null)
+  t.is(lostKind(before, side(users, { users: [3, 'aa'] }), noneRetired), null)
   t.is(
-    lostKind(before, side(users, { users: [3, 'bb'] }), stays),
+    lostKind(before, side(users, { users: [3, 'bb'] }), noneRetired),
     'kind "users" is not what it was'
   )
-  t.is(lostKind(before, side(users, { users: 3 }), stays), null)
+  t.is(lostKind(before, side(users, { users: 3 }), noneRetired), null)
   const loose = side({ users: { count: 'atLeast' } }, { users: [3, 'bb'] })
-  t.is(lostKind(before, loose, stays), null)
+  t.is(lostKind(before, loose, noneRetired), null)
 })

@@ -1,3 +1,4 @@
+/** Helpers for testing state generations and migrations without running an app. */
 import { createHash } from 'node:crypto'
 import { cp, mkdir, readdir, readFile, rename, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
@@ -17,7 +18,7 @@ import { StateWork } from '../../lib/host/state/work.ts'
 import type { Pair, Pointer } from '../../lib/records/pointer.ts'
 
 const jail: JailFound = await findJail()
-/** Containers and hardened kernels permit no namespaces: there is nothing to migrate in then. */
+/** Migrations need namespaces, which containers and hardened kernels may not allow. */
 export const skip = jail.tag === 'none'
 
 export const one = 'a'.repeat(52)
@@ -30,7 +31,7 @@ export interface Store {
   ids(): string[]
 }
 
-/** A home with releases in it, and the performers of files and state; no process but hooks runs. */
+/** A home with the real file and state executors. Only hooks run as processes. */
 export class Lab {
   readonly home: Home
   readonly files: FilePerformer
@@ -59,14 +60,13 @@ export class Lab {
   }
 
   static async open(t: TestContext, path?: string): Promise<Lab> {
-    const lab = new Lab(path ?? join(await t.tmp(), 'home'))
-    await lab.home.prepare()
-    return lab
+    const fixture = new Lab(path ?? join(await t.tmp(), 'home'))
+    await fixture.home.prepare()
+    return fixture
   }
 
   /**
-   * Puts an app into its version folder; `hook` takes the place of its migration, `change` of parts
-   * of its `ota.json`.
+   * Installs a fixture app. `hook` replaces its migration; `change` overrides `ota.json` fields.
    */
   async place(
     release: string,
@@ -104,13 +104,13 @@ export class Lab {
     return event
   }
 
-  /** Writes the pointer; `seq` rises by itself. */
+  /** Writes the pointer with the next `seq`. */
   async flip(pointer: Omit<Pointer, 'v' | 'seq'>): Promise<Event> {
     this.#seq += 1
     return await this.perform({ tag: 'flip', pointer: { v: 1, seq: this.#seq, ...pointer } })
   }
 
-  /** The first version in place, with some users in its state. */
+  /** Installs the first version with these users in its state. */
   async first(users: Readonly<Record<string, string>>): Promise<Pair> {
     await this.place(one, 'stateful-1')
     const prepared = await this.prepare(1, one, null)
@@ -122,7 +122,7 @@ export class Lab {
     return { release: one, gen }
   }
 
-  /** The state as a version reads it. */
+  /** Opens a generation with the release's own store code. */
   store(release: string, gen: string): Store {
     const load = createRequire(import.meta.url)
     const { open } = load(join(this.home.tree(release), 'store.js')) as {
@@ -131,12 +131,12 @@ export class Lab {
     return open(this.home.gens.path(gen))
   }
 
-  /** Resolves when something is so, looked at now and then. */
+  /** Polls until the condition is true. */
   async until(condition: () => boolean): Promise<void> {
     while (!condition()) await new Promise((done) => setTimeout(done, 20))
   }
 
-  /** Files and contents of a folder in one text. */
+  /** Hashes a folder's paths and contents. */
   async digest(folder: string): Promise<string> {
     const hash = createHash('sha256')
     const names = await readdir(folder, { recursive: true, withFileTypes: true })
@@ -147,7 +147,7 @@ export class Lab {
     return hash.digest('hex')
   }
 
-  /** A private copy as a rehearsal gets it. */
+  /** Copies a generation for a rehearsal. */
   async copy(op: number, gen: string): Promise<string> {
     const folder = join(this.home.path, 'snapshots', String(op))
     await mkdir(folder, { recursive: true, mode: 0o700 })

@@ -1,13 +1,13 @@
-// State that is moved while the new version serves, and what all nodes can compare afterwards.
+// Lazy migration while the new version serves, and state digests after a migration.
 import test from 'brittle'
 import { Conductor } from './conductor.ts'
 import { Lab, skip, two } from './state-lab.ts'
 import { ask, daemon, home, local, upgraded } from './state-live.ts'
 
-const patient = { skip }
+const options = { skip }
 const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve', joe: 'Joe' }
 
-test('a new version serves while its state is still being moved', patient, async (t) => {
+test('a new version serves while its state migrates lazily', options, async (t) => {
   const path = await home(t)
   const first = await Conductor.open(path, { local })
   await upgraded(first, 'stateful1')
@@ -17,7 +17,7 @@ test('a new version serves while its state is still being moved', patient, async
   t.is(await ask(first, '/ids'), 'ada bob eve joe', 'and all is served')
   t.is(await ask(first, '/eve'), 'Eve')
   await ask(first, '/max', 'Max')
-  t.is(await ask(first, '/left'), '3', 'who is asked for is moved at once')
+  t.is(await ask(first, '/left'), '3', 'a record migrates on access')
 
   const { slots } = await first.machine.view()
   const pid = [slots.a, slots.b].find((slot) => slot?.pid)?.pid ?? 0
@@ -35,7 +35,7 @@ test('a new version serves while its state is still being moved', patient, async
   t.is(await ask(conductor, '/joe'), 'Joe')
 })
 
-test('equal state has one digest on all nodes after a migration', patient, async (t) => {
+test('equal state has one digest on all nodes after a migration', options, async (t) => {
   const digestOf = async (known: Readonly<Record<string, string>>, app = 'stateful-2') => {
     const lab = await Lab.open(t)
     const from = await lab.first(known)
@@ -47,6 +47,6 @@ test('equal state has one digest on all nodes after a migration', patient, async
   const digest = await digestOf(users)
   t.ok(/^[0-9a-f]{64}$/.test(digest ?? ''))
   const backwards = Object.fromEntries(Object.entries(users).toReversed())
-  t.is(await digestOf(backwards), digest, 'whatever the order in which it came about')
-  t.not(await digestOf({ ...users, joe: 'joe' }), digest, 'one letter is seen')
+  t.is(await digestOf(backwards), digest, 'independent of write order')
+  t.not(await digestOf({ ...users, joe: 'joe' }), digest, 'sensitive to content')
 })

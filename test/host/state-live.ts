@@ -1,3 +1,4 @@
+/** Helpers to upgrade and query a running fixture app. */
 import { mkdir } from 'node:fs/promises'
 import { request } from 'node:http'
 import { join } from 'node:path'
@@ -25,7 +26,7 @@ export async function daemon(t: TestContext, path: string): Promise<Conductor> {
   return conductor
 }
 
-/** Upgrades to an app and waits until that is over, well or not. */
+/** Attempts an upgrade and returns the name of the app that runs afterwards. */
 export async function upgraded(conductor: Conductor, app: AppName): Promise<string | undefined> {
   await conductor.upgrade(app)
   const { pointer } = await conductor.until(({ op, slots }) => {
@@ -35,18 +36,18 @@ export async function upgraded(conductor: Conductor, app: AppName): Promise<stri
   return Object.entries(releases).find(([, release]) => release === pointer?.release)?.[0]
 }
 
-/** Asks the app that serves, at its public address. */
+/** Sends a GET, or a PUT with `body`, to the app's public address. */
 export async function ask(conductor: Conductor, path: string, body?: string): Promise<string> {
   const { listens } = await conductor.machine.view()
   const port = Number(listens['http']?.split(':').at(-1))
   return await new Promise((resolve, reject) => {
     const method = body === undefined ? 'GET' : 'PUT'
-    const asked = request({ host: '127.0.0.1', port, path, method, agent: false }, (answer) => {
+    const outgoing = request({ host: '127.0.0.1', port, path, method, agent: false }, (response) => {
       let text = ''
-      answer.setEncoding('utf8').on('data', (part: string) => (text += part))
-      answer.on('end', () => resolve(text))
+      response.setEncoding('utf8').on('data', (part: string) => (text += part))
+      response.on('end', () => resolve(text))
     })
-    asked.on('error', reject)
-    asked.end(body)
+    outgoing.on('error', reject)
+    outgoing.end(body)
   })
 }

@@ -1,3 +1,4 @@
+/** Helpers for testing faulty migrations. */
 import { readdirSync } from 'node:fs'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
@@ -10,11 +11,11 @@ const users = { ada: 'Ada', bob: 'Bob', eve: 'Eve' }
 export interface Ready {
   readonly lab: Lab
   readonly from: Pair
-  /** Of the old generation. */
+  /** Digest of the old generation. */
   readonly before: string
 }
 
-/** A first version with users, and a second whose migration is not what it should be. */
+/** Installs a first version with users and prepares `app` as the second. */
 export async function ready(
   t: TestContext,
   app: string,
@@ -28,7 +29,7 @@ export async function ready(
   return { lab, from, before: await lab.digest(lab.home.gens.path(from.gen)) }
 }
 
-/** The final migration; whatever it does, the old state is as it was and nothing new is there. */
+/** Runs the migration and asserts that the old state is intact and no debris remains. */
 export async function migrated(t: TestContext, { lab, from, before }: Ready): Promise<Event> {
   const event = await lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
   t.is(await lab.digest(lab.home.gens.path(from.gen)), before, 'the old state is byte-equal')

@@ -1,3 +1,4 @@
+/** Recovery of app state after the pointer or journal is lost or damaged. */
 import { existsSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'

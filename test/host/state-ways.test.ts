@@ -1,10 +1,11 @@
+/** Failed migrations and rollbacks of a running app. */
 import test from 'brittle'
 import { isQuarantined } from '../../lib/cutover/quarantine.ts'
 import { releases } from './conductor.ts'
 import { skip } from './state-lab.ts'
 import { ask, daemon, home, upgraded } from './state-live.ts'
 
-test('a version that loses users is not taken, and the old one serves on', { skip }, async (t) => {
+test('a version that loses data is rejected, and the old one keeps serving', { skip }, async (t) => {
   const conductor = await daemon(t, await home(t))
   await upgraded(conductor, 'stateful1')
   for (const id of ['ada', 'bob', 'eve']) await ask(conductor, `/${id}`, `I am ${id}`)
@@ -12,10 +13,10 @@ test('a version that loses users is not taken, and the old one serves on', { ski
   t.is(conductor.reports.at(-1)?.reason, 'kind-lost')
   t.ok(conductor.state !== null && isQuarantined(conductor.state, releases.lossy))
   t.is(await ask(conductor, '/ids'), 'ada bob eve')
-  t.is(await upgraded(conductor, 'stateful2'), 'stateful2', 'the next one is taken')
+  t.is(await upgraded(conductor, 'stateful2'), 'stateful2', 'a later release works')
 })
 
-test('after a rollback the version before has what was written since', { skip }, async (t) => {
+test('a rollback keeps data written by the new version', { skip }, async (t) => {
   const conductor = await daemon(t, await home(t))
   await upgraded(conductor, 'stateful1')
   await ask(conductor, '/ada', 'I am ada')

@@ -1,10 +1,11 @@
+/** Creation, migration and garbage collection of state generations. */
 import { existsSync, lstatSync, readdirSync, readlinkSync, symlinkSync } from 'node:fs'
 import { chmod, mkdir, rename, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
 import { Lab, one, skip, three, two } from './state-lab.ts'
 
-test('state goes from schema 1 over 2 to 3, every user with it', { skip }, async (t) => {
+test('state migrates from schema 1 to 2 to 3 without loss', { skip }, async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada', bob: 'Bob' })
   t.is(from.gen, '1-1')
@@ -18,9 +19,9 @@ test('state goes from schema 1 over 2 to 3, every user with it', { skip }, async
   const sealed = await lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
   t.alike(sealed, { tag: 'sealed', op: 2, gen: '2-2' })
   t.is(await lab.digest(lab.home.gens.path(from.gen)), before, 'the old one is untouched')
-  const { digest, ...noted } = (await lab.home.gens.metaOf('2-2')) ?? {}
+  const { digest, ...meta } = (await lab.home.gens.metaOf('2-2')) ?? {}
   t.ok(digest, 'its check gives a hash')
-  t.alike(noted, {
+  t.alike(meta, {
     schema: 2,
     class: 'snapshot',
     from: '1-1',
@@ -47,7 +48,7 @@ test('state goes from schema 1 over 2 to 3, every user with it', { skip }, async
   t.alike(readdirSync(join(lab.home.path, 'tmp')), ['app'], 'nothing is left behind')
 })
 
-test('a schema that a release does not go on from makes it not eligible (S50)', async (t) => {
+test('a release that cannot migrate the current schema is ineligible (S50)', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(three, 'stateful-3')
@@ -58,7 +59,7 @@ test('a schema that a release does not go on from makes it not eligible (S50)', 
   t.alike(await lab.prepare(2, two, from), { tag: 'failed', op: 2, reason: 'not-eligible' })
 })
 
-test('a release of the same schema runs on the same generation, and tree too', async (t) => {
+test('a release with the same schema reuses the generation', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(two, 'stateful-1')
@@ -71,7 +72,7 @@ test('a release of the same schema runs on the same generation, and tree too', a
   t.alike(sealed, { tag: 'sealed', op: 2, gen: from.gen })
 })
 
-test('what was made is garbage until it is sealed, and no number comes twice', async (t) => {
+test('unsealed generations are swept, and numbers are not reused', async (t) => {
   const lab = await Lab.open(t)
   const { gens } = lab.home
   const draft = { schema: 4, class: 'snapshot', from: '1-1', op: 7 } as const
@@ -91,7 +92,7 @@ test('what was made is garbage until it is sealed, and no number comes twice', a
   t.is(lstatSync(gens.path('4-3')).mode & 0o777, 0o700)
 })
 
-test('what a version wrote before it was taken back stays for the operator', async (t) => {
+test('the generation of a rolled-back version is kept for the operator', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   const { gens } = lab.home
@@ -108,7 +109,7 @@ test('what a version wrote before it was taken back stays for the operator', asy
   t.is(readlinkSync(join(lab.home.path, 'state/live')), from.gen)
 })
 
-test('the state before goes with the version before, not earlier', async (t) => {
+test('the previous generation is removed only with the previous version', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   const { gens } = lab.home
@@ -156,7 +157,7 @@ test('without a jail nothing is migrated, and a rehearsal says so', async (t) =>
   t.alike(await lab.home.gens.rejected(), [])
 })
 
-test('an earlier state that nobody noted is kept as it is', async (t) => {
+test('a generation without metadata is kept', async (t) => {
   const lab = await Lab.open(t)
   const { gens } = lab.home
   await mkdir(gens.path('0-4'))
@@ -164,7 +165,7 @@ test('an earlier state that nobody noted is kept as it is', async (t) => {
   await gens.gc(['0-4'])
   t.ok(existsSync(gens.path('0-4')))
   t.is(await gens.fresh({ schema: 1, class: 'none', from: null, op: 1 }), '1-5')
-  t.is(await gens.fresh({ schema: 1, class: 'none', from: null, op: 1 }), '1-5', 'told again')
+  t.is(await gens.fresh({ schema: 1, class: 'none', from: null, op: 1 }), '1-5', 'idempotent')
 })
 
 test('two upgrades in one second share no folder (S90)', async (t) => {
@@ -182,7 +183,7 @@ test('two upgrades in one second share no folder (S90)', async (t) => {
   t.ok(existsSync(home.gens.path('2-2')))
 })
 
-test('a version that finds fault with its own state may meet its cure', { skip }, async (t) => {
+test('a failing check of the old version does not block an upgrade', { skip }, async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
   await lab.place(two, 'stateful-1', { change: { check: { run: ['node', 'tools/check.js'] } } })

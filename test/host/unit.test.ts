@@ -1,4 +1,4 @@
-// The systemd unit of a home, as text and as systemd reads it.
+// Generation of systemd units, checked as text and with systemd-analyze.
 import { execFile } from 'node:child_process'
 import { existsSync } from 'node:fs'
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
@@ -57,25 +57,25 @@ function refused(unit: Partial<UnitOf>): string {
   }
 }
 
-test('the unit of a home is written word by word', (t) => {
+test('the service unit has the expected text', (t) => {
   t.alike(unitFiles(demo), [{ file: 'ota-node@demo.service', text: expected }])
   const plain = unitFiles({ ...demo, config: null })[0]?.text ?? ''
   t.ok(plain.includes('run --home /var/lib/upswell/demo\n'))
 })
 
-function start(home: string): string | undefined {
+function execStart(home: string): string | undefined {
   const [service] = unitFiles({ ...demo, home, config: null })
   return /^ExecStart=(.*)$/m.exec(service?.text ?? '')?.[1]
 }
 
-test('a path is one word to systemd, whatever is in it', (t) => {
-  t.is(start('/srv/a b'), '/usr/bin/ota-node run --home "/srv/a b"')
-  t.is(start('/srv/50%'), '/usr/bin/ota-node run --home /srv/50%%')
-  t.is(start('/srv/$HOME'), '/usr/bin/ota-node run --home /srv/$$HOME')
-  t.is(start('/srv/"x\\'), '/usr/bin/ota-node run --home "/srv/\\"x\\\\"')
+test('paths are quoted and escaped', (t) => {
+  t.is(execStart('/srv/a b'), '/usr/bin/ota-node run --home "/srv/a b"')
+  t.is(execStart('/srv/50%'), '/usr/bin/ota-node run --home /srv/50%%')
+  t.is(execStart('/srv/$HOME'), '/usr/bin/ota-node run --home /srv/$$HOME')
+  t.is(execStart('/srv/"x\\'), '/usr/bin/ota-node run --home "/srv/\\"x\\\\"')
 })
 
-test('what systemd would read as something else is refused', (t) => {
+test('unsafe names, paths and addresses are refused', (t) => {
   for (const name of ['', 'a b', '../x', 'a/b', '%i', 'a@b', '-x']) t.is(refused({ name }), 'USAGE')
   t.is(refused({ home: '/srv/a\nExecStart=/bin/sh' }), 'USAGE')
   t.is(refused({ program: ['/usr/bin/x\n'] }), 'USAGE')
@@ -117,7 +117,7 @@ test('a unit of an earlier version is replaceable unless it was edited', (t) => 
   t.absent(isOutdatedUnit(earlier.replace('65536', '1024'), expected))
 })
 
-test('systemd finds nothing wrong with them', async (t) => {
+test('the units pass systemd-analyze verify', async (t) => {
   const program = '/usr/bin/systemd-analyze'
   if (!existsSync(program)) return skipTest(t, 'no systemd-analyze on this machine')
   const root = await t.tmp()

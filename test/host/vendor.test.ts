@@ -1,4 +1,4 @@
-// Which dependencies a source has that its recipe does not list, and how they are named.
+// Detection of vendored dependencies that the build recipe does not list.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -20,13 +20,13 @@ const source: Manifest = {
   ]
 }
 
-/** Path and count of what is refused, and the hash that the hint gives; null: nothing is. */
-function drift(listed: readonly string[], of = source, vendor = ['vendor']) {
-  const dependencies = listed.map((path) => ({ path, hash: hashAt(of, path) ?? none }))
-  // Cast: of a recipe only these two are read.
+/** The path, count and suggested hash of the drift error, or null if there is no drift. */
+function drift(listed: readonly string[], manifest = source, vendor = ['vendor']) {
+  const dependencies = listed.map((path) => ({ path, hash: hashAt(manifest, path) ?? zeroHash }))
+  // Only these two recipe fields are read.
   const recipe = { vendor, dependencies } as Partial<Recipe> as Recipe
   try {
-    checkDependencies(of, recipe)
+    checkDependencies(manifest, recipe)
     return null
   } catch (error) {
     if (!isOtaError(error, 'DEPENDENCY_DRIFT')) throw error
@@ -35,15 +35,15 @@ function drift(listed: readonly string[], of = source, vendor = ['vendor']) {
   }
 }
 
-const none: Bytes = new Uint8Array(32)
+const zeroHash: Bytes = new Uint8Array(32)
 
-test('S53 a folder that nobody listed is named once, with the hash that lists it', (t) => {
+test('S53 an unlisted folder is reported once, with its hash', (t) => {
   const whole = hashAt(source, 'vendor/npm')
   t.alike(drift([]), { path: 'vendor/npm', count: 2, have: whole && toHex(whole) })
-  t.is(drift(['vendor/npm', 'vendor/one.tgz']), null, 'listed so it passes')
+  t.is(drift(['vendor/npm', 'vendor/one.tgz']), null, 'passes once listed')
 })
 
-test('S53 beside what is listed each other thing is named', (t) => {
+test('S53 unlisted siblings of listed paths are reported', (t) => {
   const found = drift(['vendor/npm/a/1', 'vendor/one.tgz'])
   t.alike([found?.path, found?.count], ['vendor/npm/a/22', 2])
   t.is(drift(['vendor/npm/a', 'vendor/one.tgz'])?.path, 'vendor/npm/b')

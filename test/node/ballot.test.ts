@@ -1,4 +1,4 @@
-// An operator's vote before it is signed: what nobody would count is refused by name.
+// Drafting an operator's vote. Votes that would not count are refused before signing.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, SECOND } from '../../lib/base/units.ts'
@@ -27,7 +27,7 @@ function policy(votes: object): Policy {
   return readPolicyFile({ plan: 'short', votes }, { nodes: 100 }).policy
 }
 
-function ground(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true }) {
+function setUp(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, mayVote: true }) {
   const network = foundNetwork({ issuedMs: testNowMs - 900 * HOUR })
   const asked = signRelease(
     network.id,
@@ -49,8 +49,8 @@ function ground(seat: PoolSeat | null = { issuedMs: 0, operator: 'a', lag: 0, ma
   return { pool, vote, asked: idOfStatement(asked), other: idOfStatement(other) }
 }
 
-test('a vote is signed once, replaced by its number, and taken in by everybody', (t) => {
-  const { pool, vote, asked } = ground()
+test('a vote is signed once and replaced by a higher sequence number', (t) => {
+  const { pool, vote, asked } = setUp()
   const counts = () => {
     const { yes, no } = pool.votes(toHex(asked))!
     return [yes, no]
@@ -58,7 +58,7 @@ test('a vote is signed once, replaced by its number, and taken in by everybody',
   const first = vote()!
   t.is(pool.offer(first.wire, testNowMs + SECOND).answer, 'accepted')
   t.alike(counts(), [1, 0])
-  t.is(vote(), null, 'exactly this stands')
+  t.is(vote(), null, 'an identical vote is not signed again')
   const second = vote({ choice: 'no', reason: ' breaks arm64 ' })!
   t.alike([first.seq, second.seq], [1, 2])
   t.is(pool.offer(second.wire, testNowMs + SECOND).answer, 'accepted')
@@ -67,28 +67,28 @@ test('a vote is signed once, replaced by its number, and taken in by everybody',
   t.alike(pool.votes(toHex(asked))?.reasons, ['breaks arm64'])
 })
 
-test('unknown, unasked, closed, without a slot or a vote: each has its code', async (t) => {
-  const { vote, other } = ground()
+test('each kind of invalid vote has its error code', async (t) => {
+  const { vote, other } = setUp()
   const code = async (ballot: Partial<Ballot>, nowMs?: number) =>
     await codeOf(() => vote(ballot, nowMs))
   t.is(await code({ release: idOf(99) }), 'THRESHOLD_NOT_MET')
   t.is(await code({ release: other }), 'NOTHING_TO_DO')
   t.is(await code({}, testNowMs + 25 * HOUR), 'VOTE_CLOSED')
   t.is(await code({ reason: 'x'.repeat(65) }), 'USAGE')
-  const lacking: readonly (PoolSeat | null)[] = [
+  const ineligible: readonly (PoolSeat | null)[] = [
     null,
     { issuedMs: 0, operator: 'a', lag: 0 },
     { issuedMs: testNowMs, operator: 'a', lag: 0, mayVote: true }
   ]
-  for (const seat of lacking) {
-    t.is(await codeOf(() => ground(seat).vote()), 'NOT_ELIGIBLE')
+  for (const seat of ineligible) {
+    t.is(await codeOf(() => setUp(seat).vote()), 'NOT_ELIGIBLE')
   }
   t.is(await codeOf(() => parseChoice('maybe')), 'USAGE')
   t.is(parseChoice('abstain'), 'abstain')
 })
 
-test('a slot speaks sixteen times on one release', async (t) => {
-  const { vote } = ground()
+test('a node may vote at most sixteen times on a release', async (t) => {
+  const { vote } = setUp()
   for (let i = 0; i < 16; i++) t.ok(vote({ reason: `${i}` }))
   t.is(await codeOf(() => vote({ reason: 'more' })), 'OVER_LIMIT')
 })
