@@ -1,3 +1,4 @@
+/** How statements combine: merged signatures, conflicts, controls, draws and slots. */
 import test from 'brittle'
 import { equal, toHex } from '../../lib/base/bytes.ts'
 import { DAY } from '../../lib/base/units.ts'
@@ -42,7 +43,7 @@ import {
   wire
 } from '../tools/people.ts'
 
-// Any two of persons 1, 2, 3 release; person 4 enrols.
+// Releases need two of signers 1 to 3. Signer 4 is the enroller.
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id))
 const releaseId = idOfStatement(release)
@@ -54,7 +55,7 @@ function control(
   return signControl(network.id, makeControl(network.id, releaseId, fields), signers)
 }
 
-test('S36 signatures over many carriers unite, and one event says so', async (t) => {
+test('S36 signatures from several peers are merged and admitted once', async (t) => {
   const three = foundNetwork({ roles: { release: { members: [1, 2, 3], threshold: 3 } } })
   const bare = unsigned(three.id, { tag: 'release', release: makeRelease(three.id) })
   for (const order of [
@@ -63,15 +64,15 @@ test('S36 signatures over many carriers unite, and one event says so', async (t)
     [2, 3, 1]
   ]) {
     const node = await nodeOf(three)
-    const heard: number[] = []
-    node.authority.onChange(({ releases }) => heard.push(releases.length))
-    const words: string[] = []
+    const counts: number[] = []
+    node.authority.onChange(({ releases }) => counts.push(releases.length))
+    const outcomes: string[] = []
     for (const n of order) {
       const verdict = await node.authority.intake(wire(signed(bare, [n])), `carrier ${n}`)
-      words.push(verdict.tag === 'pending' ? `${verdict.have}/${verdict.need}` : verdict.tag)
+      outcomes.push(verdict.tag === 'pending' ? `${verdict.have}/${verdict.need}` : verdict.tag)
     }
-    t.alike(words, ['1/3', '2/3', 'admitted'])
-    t.alike(heard, [0, 0, 1])
+    t.alike(outcomes, ['1/3', '2/3', 'admitted'])
+    t.alike(counts, [0, 0, 1])
     const events = node.events.filter(({ event, facts }) => {
       return event === 'authority.admitted' && facts['type'] === 'release'
     })
@@ -87,7 +88,7 @@ test('S41 order is the pair of epoch and seq, whatever the label says', (t) => {
   t.is(compareOrder(one(1, 2), makeRelease(network.id, { seq: 2, label: '9.9.9' })), 0)
 })
 
-test('S42 two releases with one number are an alarm, until a higher number ends it', async (t) => {
+test('S42 two releases with the same number conflict until a higher one arrives', async (t) => {
   const other = signRelease(network.id, makeRelease(network.id, { notes: 'another' }), [2, 3])
   const nodes: TestNode[] = []
   for (const order of [
@@ -130,17 +131,17 @@ test('S65 what a resume has lifted stays lifted, however often it is replayed', 
   const before = refusals(node.authority.believed, releaseId)
   t.alike([before.paused.length, before.aborted.length], [1, 1])
   await node.take(resume)
-  const calm = { paused: [], aborted: [], floor: null }
-  t.alike(refusals(node.authority.believed, releaseId), calm)
+  const noRefusals = { paused: [], aborted: [], floor: null }
+  t.alike(refusals(node.authority.believed, releaseId), noRefusals)
   t.is(resumeNumber(node.authority.believed, releaseId), 1)
   t.alike(excludedKeys(node.authority.believed, releaseId).map(toHex), [toHex(idOf(5))])
   t.is(told(await node.take(pause)), 'known')
   t.is(told(await node.take(signed(abort, [3]))), 'improved')
-  t.alike(refusals(node.authority.believed, releaseId), calm)
+  t.alike(refusals(node.authority.believed, releaseId), noRefusals)
 
   const late = await nodeOf(network)
   await late.take(release, resume, abort, pause)
-  t.alike(refusals(late.authority.believed, releaseId), calm, 'also where it came first')
+  t.alike(refusals(late.authority.believed, releaseId), noRefusals, 'also where it came first')
   t.ok(isLifted(late.authority.believed, idOfStatement(abort)))
 
   const older = control({ action: 'resume', resume: 1, exclude: [idOf(6)] }, [2, 3])
@@ -152,7 +153,7 @@ test('S65 what a resume has lifted stays lifted, however often it is replayed', 
   await node.take(control({ action: 'pause', resume: 0, reason: 'again' }))
   t.is(refusals(node.authority.believed, releaseId).paused.length, 1, 'a pause names no number')
 
-  // A rotation takes the resume its quorum; what it lifted stays lifted where it was known.
+  // The rotation costs the resume its quorum, but controls already lifted stay lifted.
   const roles = { release: { members: [2, 31, 32], threshold: 2 } }
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
   t.ok(isLifted(node.authority.believed, idOfStatement(abort)))
@@ -181,7 +182,7 @@ test('S66 a widen outside the signed list is refused, one of an old number is vo
   t.is(widenedTo(node.authority.believed, releaseId), null)
 })
 
-test('S92 a refusal outlives the signers who made it, and reaches only their time', async (t) => {
+test('S92 an abort survives rotation but cannot affect releases of a newer trust', async (t) => {
   const abort = control({ action: 'abort', floor: { tag: 'self' } })
   const roles = { release: { members: [2, 3, 11], threshold: 2 } }
   const second = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])
@@ -210,7 +211,7 @@ test('S92 a refusal outlives the signers who made it, and reaches only their tim
   t.is(refusals(node.authority.believed, releaseId).aborted.length, 0)
 })
 
-test('S99 drafts cost at most sixteen places per signer, and strangers none', async (t) => {
+test('S99 stores at most sixteen drafts per signer and none from unknown keys', async (t) => {
   const node = await nodeOf(network)
   const draft = (seq: number, signers: readonly number[]): Statement =>
     signRelease(
@@ -227,9 +228,9 @@ test('S99 drafts cost at most sixteen places per signer, and strangers none', as
   for (let seq = 101; seq <= 110; seq++) await node.take(draft(seq, [2]))
   t.is(pending(), 26, 'one signer cannot crowd out another')
   t.is(node.authority.list().length, 1, 'and none of them is offered to others')
-  const words = node.events.filter(({ event }) => event === 'authority.refused').length
+  const outcomes = node.events.filter(({ event }) => event === 'authority.refused').length
   await node.take(draft(3, [1]))
-  t.is(node.events.filter(({ event }) => event === 'authority.refused').length, words, 'once')
+  t.is(node.events.filter(({ event }) => event === 'authority.refused').length, outcomes, 'once')
 })
 
 const anchors = [makeAnchor(5), makeAnchor(6)]
@@ -246,7 +247,7 @@ function withDraws(bare: Statement, drawNumber: number, signers: readonly number
   return signed({ ...bare, entries }, signers)
 }
 
-test('S100 a draw counts beside its own signature, later ones move nothing', async (t) => {
+test('S100 a draw value is bound to its release, and the seed never changes', async (t) => {
   const node = await nodeOf(drawn)
   const bare = drawnRelease(7)
   t.is(told(await node.take(signed(bare, [1, 2]))), 'pending DRAW_INCOMPLETE')
@@ -297,8 +298,8 @@ test('S101 one draw number under two releases: the higher order is refused', asy
 test('S103 two nodes in one slot are both absent, and a revoked slot is refused', async (t) => {
   const node = await nodeOf(network)
   const { believed } = node.authority
-  const at = (slot: number, who: number): ReturnType<typeof makeMembership> =>
-    makeMembership({ network: network.id, slot, node: who })
+  const at = (slot: number, nodeNumber: number): ReturnType<typeof makeMembership> =>
+    makeMembership({ network: network.id, slot, node: nodeNumber })
   const slots = new Slots(believed)
   t.is(slots.addMembership(at(0, 1), testNowMs).tag, 'added')
   t.is(slots.addMembership(at(0, 1), testNowMs).tag, 'known')

@@ -1,5 +1,4 @@
-// Forms of records and of the signatures on them: every kind in the place of every other, every
-// prefix and flipped bit of signed statements, keys and signatures that only look like some.
+// Malformed records and signatures: type confusion, truncation, bit flips and invalid keys.
 import test from 'brittle'
 import sodium from 'sodium-native'
 import { alloc, concat, copy, fromHex, fromText, type Bytes } from '../../lib/base/bytes.ts'
@@ -49,10 +48,10 @@ function codeOf(read: () => unknown): string {
   return 'taken'
 }
 
-const alive = scenes.find(({ name }) => name === 'trust 1')!.believed
+const initialState = scenes.find(({ name }) => name === 'trust 1')!.believed
 const sampleOf = (name: string) => samples.find((one) => one.name === name)!
 
-test('S4 a number that is none, or out of range, is refused by its path where it is read', (t) => {
+test('S4 an invalid number in a policy is rejected with its path', (t) => {
   const fields: readonly (readonly [string, (value: unknown) => object])[] = [
     ['gate.treated', (value) => ({ gate: { treated: value } })],
     ['gate.controls', (value) => ({ gate: { controls: value } })],
@@ -72,7 +71,7 @@ test('S4 a number that is none, or out of range, is refused by its path where it
   }
 })
 
-/** A kind of record that somebody signs, and whether these signatures make its reader take it. */
+/** A signed record type. `takes` checks whether its reader accepts the signatures. */
 interface Signable {
   readonly name: string
   readonly canonical: Bytes
@@ -91,7 +90,7 @@ function ofAuthority(name: string): Signable {
       const entries = signatures.map((signature, i): Entry => {
         return { alg: 1, bytes: concat([hands[i]!.key, signature]) }
       })
-      return admit(alive, { ...statement, entries }, testNowMs).tag === 'admitted'
+      return admit(initialState, { ...statement, entries }, testNowMs).tag === 'admitted'
     }
   }
 }
@@ -121,7 +120,7 @@ function ofMembership(name: 'invite' | 'certificate'): Signable {
       const signed = { ...part, signature: signature! }
       const other = { ...membership, [name]: signed }
       const whole = encodeMembership(other.invite, other.certificate)
-      return verifyMembership(alive, whole, testNowMs).tag === 'seat'
+      return verifyMembership(initialState, whole, testNowMs).tag === 'seat'
     }
   }
 }
@@ -129,9 +128,9 @@ function ofMembership(name: 'invite' | 'certificate'): Signable {
 const cardFields = { label: 'p7', key: keyOf(7), feed: idOf(9), draw: null }
 const path = '/desk/paper'
 
-async function deskWith(paper: Bytes): Promise<Desk> {
+async function contextWith(contents: Bytes): Promise<Desk> {
   const disk = new MemoryDisk()
-  await disk.writeDurable(path, toLine(paper))
+  await disk.writeDurable(path, toLine(contents))
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
   return { disk, clock, places: placesIn('/desk'), dice: { next: () => 0, fill: (bytes) => bytes } }
 }
@@ -141,7 +140,7 @@ const card: Signable = {
   canonical: cardCanonical(cardFields),
   hands: [person(7)],
   takes: async ([signature]) => {
-    const desk = await deskWith(encodeCard(cardFields, () => signature!))
+    const desk = await contextWith(encodeCard(cardFields, () => signature!))
     return await readCard(desk, path).then(
       () => true,
       () => false
@@ -149,7 +148,7 @@ const card: Signable = {
   }
 }
 
-test('S7 no signature serves another kind: all ordered pairs of what anybody signs', async (t) => {
+test('S7 a signature for one record type is invalid for every other', async (t) => {
   const kinds: readonly Signable[] = [
     ...['trust 2', 'release 1', 'pause', 'era', 'revoke', 'type 200'].map(ofAuthority),
     ...['enrol', 'outcome', 'census', 'verdict', 'attest', 'vote', 'brake', 'beacon'].map(
@@ -160,19 +159,19 @@ test('S7 no signature serves another kind: all ordered pairs of what anybody sig
     card
   ]
   let pairs = 0
-  for (const asked of kinds) {
-    for (const given of kinds) {
-      // Those who may sign the one have signed the other.
-      const taken = await asked.takes(asked.hands.map((pair) => sign(given.canonical, pair)))
-      if (asked === given) t.ok(taken, `${asked.name} with its own signature`)
-      else if (taken) t.fail(`a signature over ${given.name} serves ${asked.name}`)
+  for (const expected of kinds) {
+    for (const signedKind of kinds) {
+      // The right keys sign the bytes of the other record.
+      const taken = await expected.takes(expected.hands.map((pair) => sign(signedKind.canonical, pair)))
+      if (expected === signedKind) t.ok(taken, `${expected.name} with its own signature`)
+      else if (taken) t.fail(`a signature over ${signedKind.name} serves ${expected.name}`)
       else pairs++
     }
   }
   t.is(pairs, 17 * 16)
 })
 
-test('S7 a file of another kind is refused by its name, whoever reads it', async (t) => {
+test('S7 every file reader rejects other file types', async (t) => {
   const release = sampleOf('release 1').statement
   const draft = draftFrom(release)
   const invite = decodeInvite(concat([membership.invite.canonical, membership.invite.signature]))
@@ -190,16 +189,16 @@ test('S7 a file of another kind is refused by its name, whoever reads it', async
   }
   for (const [want, read] of Object.entries(readers)) {
     for (const [kind, bytes] of Object.entries(files)) {
-      const said = await read(await deskWith(bytes)).then(
+      const result = await read(await contextWith(bytes)).then(
         () => 'taken',
         (error: unknown) => (isOtaError(error) ? error.code : String(error))
       )
-      t.is(said, want === kind ? 'taken' : 'WRONG_TYPE', `${kind} where ${want} is asked for`)
+      t.is(result, want === kind ? 'taken' : 'WRONG_TYPE', `${kind} where ${want} is asked for`)
     }
   }
 })
 
-function judge(believed: Believed, bytes: Bytes): Verdict | string {
+function evaluate(believed: Believed, bytes: Bytes): Verdict | string {
   try {
     return admit(believed, decodeStatement(bytes), testNowMs)
   } catch (error) {
@@ -208,34 +207,34 @@ function judge(believed: Believed, bytes: Bytes): Verdict | string {
   }
 }
 
-const isTaken = (verdict: Verdict | string): boolean =>
+const isAccepted = (verdict: Verdict | string): boolean =>
   typeof verdict !== 'string' && ['admitted', 'improved', 'kept'].includes(verdict.tag)
 
-test('S9 no prefix of a signed statement is taken, of any type', (t) => {
+test('S9 rejects every truncation of every statement type', (t) => {
   let prefixes = 0
   for (const { name, statement } of samples) {
     const bytes = wire(statement)
-    const believed = name === 'trust 1' ? believeNothing(network.id) : alive
+    const believed = name === 'trust 1' ? believeNothing(network.id) : initialState
     for (let size = 0; size < bytes.byteLength; size++) {
-      if (isTaken(judge(believed, bytes.subarray(0, size)))) t.fail(`${size} bytes of ${name}`)
+      if (isAccepted(evaluate(believed, bytes.subarray(0, size)))) t.fail(`${size} bytes of ${name}`)
       prefixes++
     }
-    t.is(judge(believed, concat([bytes, Uint8Array.of(0)])), 'NOT_CANONICAL', `${name} and a byte`)
+    t.is(evaluate(believed, concat([bytes, Uint8Array.of(0)])), 'NOT_CANONICAL', `${name} and a byte`)
   }
   t.ok(prefixes > 10_000, `${prefixes} prefixes`)
 })
 
-test('S9 no flipped bit leaves a signed statement its quorum, of any type', (t) => {
+test('S9 any flipped bit invalidates the quorum', (t) => {
   const codes = new Map<string, number>()
   let flips = 0
   for (const name of ['trust 2', 'release 1', 'abort', 'era', 'revoke', 'type 200']) {
     const bytes = wire(sampleOf(name).statement)
-    t.ok(isTaken(judge(alive, bytes)), `${name} as it is`)
+    t.ok(isAccepted(evaluate(initialState, bytes)), `${name} as it is`)
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const flipped = copy(bytes)
       flipped[bit >> 3]! ^= 1 << (bit & 7)
-      const verdict = judge(alive, flipped)
-      if (isTaken(verdict)) t.fail(`bit ${bit} of ${name}`)
+      const verdict = evaluate(initialState, flipped)
+      if (isAccepted(verdict)) t.fail(`bit ${bit} of ${name}`)
       const code = typeof verdict === 'string' ? verdict : 'code' in verdict ? verdict.code : null
       codes.set(code ?? 'none', (codes.get(code ?? 'none') ?? 0) + 1)
       flips++
@@ -258,7 +257,7 @@ test('S9 long integers, bad text, unsorted and doubled lists: each has its code'
   t.ok(vectors.length > 60)
 })
 
-// The identity, the point of order two, two of order eight, and the same written long.
+// Small-order points, including a non-canonical encoding.
 const smallOrder = [
   '01' + '00'.repeat(31),
   'ec' + 'ff'.repeat(30) + '7f',
@@ -268,7 +267,7 @@ const smallOrder = [
   '00'.repeat(32)
 ].map((hex) => fromHex(hex))
 
-test('S12 a key of small order seats nobody and signs nothing', (t) => {
+test('S12 rejects small-order keys in memberships and signatures', (t) => {
   for (const key of smallOrder) {
     const inviteC = encodeInvite({ ...membership.invite, invite: key })
     const nodeC = makeMembership({ network: network.id, slot: 3, node: 8 })
@@ -282,21 +281,21 @@ test('S12 a key of small order seats nobody and signs nothing', (t) => {
       },
       certificate: { ...nodeC.certificate, invite: key }
     }
-    const asInvite = verifyMembership(alive, odd, testNowMs)
+    const asInvite = verifyMembership(initialState, odd, testNowMs)
     t.is(asInvite.tag === 'refused' && asInvite.code, 'BAD_KEY', 'as the key of an invite')
     const asNode = verifyMembership(
-      alive,
+      initialState,
       { ...nodeC, certificate: { ...nodeC.certificate, node: key } },
       testNowMs
     )
     t.is(asNode.tag === 'refused' && asNode.code, 'BAD_KEY', 'as the key of a node')
-    // Under such a key R = A, S = 0 holds for every message where nobody looks.
+    // A lax verifier can accept R = A, S = 0 under such a key.
     const forged = concat([key, alloc(32)])
     t.absent(sodium.crypto_sign_verify_detached(forged, fromText('anything'), key))
   }
 })
 
-test('S12 S + L is no signature: of evidence, invite or certificate', (t) => {
+test('S12 rejects S + L signatures on evidence, invites and certificates', (t) => {
   const pair = nodePair(7)
   for (const name of Object.keys(evidence)) {
     const unsigned = encodeEvidence(network.id, pair.key, tsS, evidence[name]!.draft)
@@ -307,12 +306,12 @@ test('S12 S + L is no signature: of evidence, invite or certificate', (t) => {
   for (const name of ['invite', 'certificate'] as const) {
     const part = membership[name]
     const odd = { ...membership, [name]: { ...part, signature: otherOrder(part.signature) } }
-    const seat = verifyMembership(alive, odd, testNowMs)
+    const seat = verifyMembership(initialState, odd, testNowMs)
     t.is(seat.tag === 'refused' && seat.code, 'BAD_SIGNATURE', name)
   }
 })
 
-/** A statement as bytes with any number of entries; no writer of ours would make it. */
+/** Encodes a statement with any number of entries, bypassing the limit. */
 function withEntries(canonical: Bytes, count: number, each: Bytes): Bytes {
   const writer = new Writer('flood')
   writer.raw(canonical)
@@ -321,7 +320,7 @@ function withEntries(canonical: Bytes, count: number, each: Bytes): Bytes {
   return writer.finish()
 }
 
-/** How many signatures sodium is asked about meanwhile. */
+/** Counts signature verifications during `run`. */
 function verifications(run: () => void): number {
   const verify = sodium.crypto_sign_verify_detached.bind(sodium)
   let count = 0
@@ -337,19 +336,19 @@ function verifications(run: () => void): number {
   return count
 }
 
-test('S13 100,000 signatures cost no verification, the most that may count one each', (t) => {
+test('S13 the number of signature verifications is bounded', (t) => {
   const { canonical } = sampleOf('release 1').statement
   const empty = Uint8Array.of(1, 0)
-  t.is(judge(alive, withEntries(canonical, 100_000, empty)), 'OVER_LIMIT', 'by their size')
+  t.is(evaluate(initialState, withEntries(canonical, 100_000, empty)), 'OVER_LIMIT', 'by their size')
   const claimed = concat([canonical, fromHex('fea0860100'), alloc(50_000)])
-  t.is(judge(alive, claimed), 'OVER_LIMIT', 'by their number, before the first is read')
-  t.is(judge(alive, withEntries(canonical, 161, empty)), 'OVER_LIMIT', 'none may have so many')
-  // Five release keys: ten may come, an eleventh ends it before sodium is asked.
+  t.is(evaluate(initialState, claimed), 'OVER_LIMIT', 'by their number, before the first is read')
+  t.is(evaluate(initialState, withEntries(canonical, 161, empty)), 'OVER_LIMIT', 'none may have so many')
+  // Five release keys allow ten entries. Eleven are rejected before verification.
   const bad = [1, 2, 3, 4, 5].flatMap((n) => [1, 2].map((salt) => garbageBy(n, salt)))
   const offer = (entries: readonly Entry[]): number =>
     verifications(() => {
       const statement = { ...sampleOf('release 1').statement, entries }
-      t.is(admit(alive, statement, testNowMs).tag, 'refused')
+      t.is(admit(initialState, statement, testNowMs).tag, 'refused')
     })
   t.is(offer([...bad, garbageBy(1, 3)]), 0)
   t.is(offer(bad), 10)

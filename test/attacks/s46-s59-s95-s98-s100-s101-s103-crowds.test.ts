@@ -1,4 +1,4 @@
-// Crowds: of edits, of keys in an invite, of quorums that share nobody, of newcomers.
+// First installs, draw grinding, disjoint quorums and invite abuse.
 import test from 'brittle'
 import { alloc, concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, SECOND } from '../../lib/base/units.ts'
@@ -67,7 +67,7 @@ test('S46 a newcomer takes the newest completed release, or else the first of al
   t.alike(taken(), second, 'afterwards it is')
 })
 
-test('S46 without verdicts a release counts as completed a week after its least time', (t) => {
+test('S46 without verdicts a release completes a week after its minimum duration', (t) => {
   const { policy } = readPolicyFile({ plan: 'short' }, { nodes: 400 })
   const world = new World({ nodes: 1, open: true })
   const first = world.release(1, policy)
@@ -104,7 +104,7 @@ function withValues(bare: Statement, drawNumber: number, which = [5, 6]): Statem
   return { ...bare, entries }
 }
 
-/** χ² of places in `cells` equal parts. */
+/** χ² of the positions over `cells` equal buckets. */
 function chiSquared(places: readonly bigint[], cells: number): number {
   const counts = Array.from({ length: cells }, () => 0)
   for (const place of places) counts[Number((place * BigInt(cells)) >> 64n)]! += 1
@@ -112,7 +112,7 @@ function chiSquared(places: readonly bigint[], cells: number): number {
   return counts.reduce((sum, n) => sum + (n - expected) ** 2 / expected, 0)
 }
 
-test('S59 with drawers places are even too: χ² over 100,000 nodes, and over 100,000 edits', (t) => {
+test('S59 drawn positions are uniform over nodes and over release edits', (t) => {
   const values = anchors.map((anchor) => proofAt(anchor, 7).subarray(0, 32))
   const seed = seedOf(idOf(1), values)
   const bytes = alloc(4)
@@ -122,9 +122,9 @@ test('S59 with drawers places are even too: χ² over 100,000 nodes, and over 10
   }
   const nodes = Array.from({ length: 100_000 }, (_, i) => placeOf(seed, keyAt(i)))
   const chi = chiSquared(nodes, 100)
-  // The .1 % bound of 99 degrees.
+  // Critical value for p = 0.001 with 99 degrees of freedom.
   t.ok(chi < 148.3, `χ² ${chi.toFixed(1)} of nodes`)
-  // One node, as a drafter edits the release: what she gets without knowing the values.
+  // Positions of one node as an author edits the release without knowing the draw values.
   const victim = nodePair(1).key
   const edits = Array.from({ length: 100_000 }, (_, i) => {
     return placeOf(seedOf(concat([keyAt(i), alloc(28)]), values), victim)
@@ -138,13 +138,13 @@ function idOfEdit(n: number): Bytes {
   return idOfStatement(signRelease(network.id, makeRelease(network.id, { notes: `${n}` }), []))
 }
 
-test('S59 nobody named: a few edits steer the order; with a drawer she learns nothing', (t) => {
+test('S59 editing a release can steer the order only without drawers', (t) => {
   const victim = nodePair(1).key
   const isEarly = (seed: Bytes): boolean => placeOf(seed, victim) >> 32n < 0xffff_ffffn / 20n
   let edits = 0
   while (!isEarly(seedOf(idOfEdit(edits), []))) edits++
   t.ok(edits < 200, `${edits} edits put one node among the first twentieth`)
-  // The same search with the value of one drawer hidden: what she finds is no more than chance.
+  // With one hidden draw value the same search does no better than chance.
   const hidden = proofAt(anchors[0]!, 7).subarray(0, 32)
   let [found, early] = [0, 0]
   for (let n = 0; n < 2_000; n++) {
@@ -155,7 +155,7 @@ test('S59 nobody named: a few edits steer the order; with a drawer she learns no
   t.ok(found > 50 && early < found / 4, `${early} of ${found} stay early once the value is known`)
 })
 
-test('S95 two of four may found a network; two disjoint quorums are seen by all', async (t) => {
+test('S95 equivocation by two disjoint quorums is detected', async (t) => {
   const split = foundNetwork({ roles: { release: { members: [1, 2, 3, 4], threshold: 2 } } })
   const one = signRelease(split.id, makeRelease(split.id), [1, 2])
   const other = signRelease(split.id, makeRelease(split.id, { notes: 'other' }), [3, 4])
@@ -172,7 +172,7 @@ const release = (fields: Partial<Release>): Body => {
 }
 const trust = (version: number): Body => ({ tag: 'trust', trust: makeTrust({ version }) })
 
-test('S98 an order, a trust version, a draw number are signed for one statement', async (t) => {
+test('S98 a signer never reuses a release number, trust version or draw number', async (t) => {
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
   const dice = { next: () => 0, fill: (bytes: Bytes) => bytes }
   const disk = new MemoryDisk()
@@ -198,7 +198,7 @@ test('S98 an order, a trust version, a draw number are signed for one statement'
   t.is(await ask(8, release({ seq: 3, drawers, drawNumber: 8 })), 'signed')
 })
 
-test('S100 whoever signs, and in whatever number, the named values make one seed', async (t) => {
+test('S100 the seed does not depend on the set of signers', async (t) => {
   const quorums = [[1, 2], [3, 4], [1, 4], [2, 3], [1, 2, 3, 4]] // prettier-ignore
   const seeds = new Set<string>()
   for (const signers of quorums) {
@@ -217,7 +217,7 @@ test('S100 whoever signs, and in whatever number, the named values make one seed
   t.unlike(a, b, 'two releases in flight are drawn apart')
 })
 
-test('S100 a value known before a rotation is worth nothing under the next anchor', async (t) => {
+test('S100 draw values are invalid after the anchor rotates', async (t) => {
   const fresh = [buildAnchor(keyOf(5), idOf(71)), buildAnchor(keyOf(6), idOf(72))]
   const second = signTrust(drawn.id, makeTrust({ version: 2, roles, anchors: fresh }), [1, 2])
   const node = await nodeOf(drawn)
@@ -233,7 +233,7 @@ test('S100 a value known before a rotation is worth nothing under the next ancho
   t.is(told(await node.take({ ...bare, entries: values })), 'admitted')
 })
 
-test('S101 a drawer who stays away vetoes one release, whoever else signs it', async (t) => {
+test('S101 an absent drawer blocks only releases that name that drawer', async (t) => {
   const node = await nodeOf(drawn)
   const bare = drawnRelease(7)
   const verdict = await node.take(signed(withValues(bare, 7, [5]), [1, 2, 3, 4]))
@@ -264,7 +264,7 @@ test('S101 the order decides which of two keeps a draw number, also across chann
   }
 })
 
-test('S103 1,000 keys in the slots of one stolen invite blind that invite alone', async (t) => {
+test('S103 flooding the slots of a stolen invite affects only that invite', async (t) => {
   const { believed } = (await nodeOf(network)).authority
   const slots = new Slots(believed)
   const at = (invite: number, slot: number, node: number) =>
@@ -289,7 +289,7 @@ test('S103 1,000 keys in the slots of one stolen invite blind that invite alone'
   )
 })
 
-test('S103 a slot past the end, an invite past its time, a wrong hand: refused', async (t) => {
+test('S103 rejects an out-of-range slot, expired invite or wrong enroller', async (t) => {
   const { believed } = (await nodeOf(network)).authority
   const read = (invite: object, certificate: object): string => {
     const pair = nodePair(1_000_001)

@@ -1,3 +1,4 @@
+/** Building from source: tampered bundles, dependency drift and mismatched output. */
 import { existsSync, mkdirSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -31,7 +32,7 @@ import {
 
 const disk = realDisk()
 const platform = `${process.platform}-${process.arch}`
-/** Containers and hardened kernels permit no namespaces; without git there is nothing to open. */
+/** These tests need git and namespaces, which containers and hardened kernels may forbid. */
 const skip = jail === null || !hasGit
 const slow = { skip, timeout: 180_000 }
 
@@ -42,7 +43,7 @@ const last = (ended: Ended): Line | undefined => ended.lines.at(-1)
 
 let count = 0
 
-function shopIn(folder: string, more: Partial<Workshop> = {}): Workshop {
+function createWorkspace(folder: string, more: Partial<Workshop> = {}): Workshop {
   if (jail === null) throw new Error('no jail')
   return { disk, jail, folder: join(folder, `shop-${count++}`), ...more }
 }
@@ -57,19 +58,19 @@ interface Signed {
   readonly repository: string
   readonly bundle: string
   readonly source: Source
-  /** The tree that the signers released: what a build of the source gives. */
+  /** The signed tree that the build must reproduce. */
   readonly artifact: Artifact
 }
 
 /** A release with its source: a repository, the bundle of its tag, and the tree it gives. */
-async function signedIn(folder: string, files: Files = sourceFiles): Promise<Signed> {
+async function createSignedSource(folder: string, files: Files = sourceFiles): Promise<Signed> {
   const repository = join(folder, 'repository')
   layRepository(repository, files)
   const bundle = await bundled(folder, { tag: 'git', repository, name: 'v1' })
-  const shop = shopIn(folder)
-  // Cast: the desk's disk alone is used to open a bundle.
+  const workspace = createWorkspace(folder)
+  // `packSource` uses only the context's disk.
   const desk = { disk } as Parameters<typeof packSource>[0]
-  const { source } = await packSource(desk, { bundle, folder: shop.folder, jail: shop.jail })
+  const { source } = await packSource(desk, { bundle, folder: workspace.folder, jail: workspace.jail })
   const seconds = Number(git(repository, 'show', '--no-patch', '--format=%ct', source.commit))
   const released = join(folder, 'released')
   layFiles(released, {
@@ -82,7 +83,7 @@ async function signedIn(folder: string, files: Files = sourceFiles): Promise<Sig
   return { repository, bundle, source, artifact }
 }
 
-/** How a node's build ends: `built`, or the code; nothing may be left of one that is not. */
+/** Builds and returns `built` or the error code, flagging any leftover files. */
 async function outcome(
   folder: string,
   signed: Signed,
@@ -90,25 +91,25 @@ async function outcome(
 ): Promise<string> {
   const into = join(folder, `into-${count++}`)
   const { git: program = 'git', ...order } = more
-  const shop = shopIn(folder, { git: program })
+  const workspace = createWorkspace(folder, { git: program })
   try {
-    await buildRelease(shop, { ...signed, ...order, into })
+    await buildRelease(workspace, { ...signed, ...order, into })
     await verifyTree(disk, into, signed.artifact)
-    if (existsSync(shop.folder)) return 'workshop left'
+    if (existsSync(workspace.folder)) return 'workshop left'
     return 'built'
   } catch (error) {
     if (!isOtaError(error)) throw error
-    if (existsSync(into) || existsSync(shop.folder)) return `${error.code}, and something is left`
+    if (existsSync(into) || existsSync(workspace.folder)) return `${error.code}, and something is left`
     return error.code
   }
 }
 
 test(
-  'S52 a source gives the signed tree, by the door of every tree, in any folder',
+  'S52 a source build reproduces the signed tree in any folder',
   slow,
   async (t) => {
     const folder = await t.tmp()
-    const signed = await signedIn(folder)
+    const signed = await createSignedSource(folder)
     t.is(await outcome(folder, signed), 'built')
     mkdirSync(join(folder, 'a/deep er/place'), { recursive: true })
     t.is(await outcome(join(folder, 'a/deep er/place'), signed), 'built')
@@ -120,14 +121,14 @@ test(
   slow,
   async (t) => {
     const folder = await t.tmp()
-    const signed = await signedIn(folder)
+    const signed = await createSignedSource(folder)
     const { repository } = signed
     writeFileSync(join(repository, 'build.js'), 'console.log("other")\n')
     git(repository, 'commit', '--quiet', '--all', '--message', 'two')
     git(repository, 'tag', '--force', '--annotate', '--message', 'v1', 'v1')
     const moved = await bundled(folder, { tag: 'git', repository, name: 'v1' })
     t.is(await outcome(folder, signed, { bundle: moved }), 'HASH_MISMATCH')
-    // even one who signed the hash of that bundle signed another commit
+    // Even with a matching bundle hash, the signed commit differs.
     const { source } = signed
     const hashed = { ...source, bundleHash: hash([readFileSync(moved)]) }
     t.is(await outcome(folder, { ...signed, source: hashed }, { bundle: moved }), 'HASH_MISMATCH')
@@ -140,22 +141,22 @@ test(
 
 test('S52 a failed build, other tools, no git and no jail run nothing', slow, async (t) => {
   const folder = await t.tmp()
-  const failing = await signedIn(join(folder, 'a'), {
+  const failing = await createSignedSource(join(folder, 'a'), {
     ...sourceFiles,
     'build.js': 'process.exit(1)'
   })
   t.is(await outcome(folder, failing), 'CANNOT_BUILD')
   const tools = recipe({ toolchain: { node: '1.0.0' } })
-  const other = await signedIn(join(folder, 'b'), { ...sourceFiles, [recipeFile]: tools })
+  const other = await createSignedSource(join(folder, 'b'), { ...sourceFiles, [recipeFile]: tools })
   t.is(await outcome(folder, other), 'CANNOT_BUILD')
   t.is(await outcome(folder, other, { git: 'no-git-here' }), 'CANNOT_BUILD')
   const path = process.env['PATH']
-  const shop = {
-    ...shopIn(folder),
+  const workspace = {
+    ...createWorkspace(folder),
     jail: { kind: 'unshare' as const, path: '/nonexistent', system: { readOnly: [], links: [] } }
   }
   try {
-    await buildRelease(shop, { ...failing, into: join(folder, 'into') })
+    await buildRelease(workspace, { ...failing, into: join(folder, 'into') })
     t.fail('built without a jail')
   } catch (error) {
     t.ok(isOtaError(error, 'CANNOT_BUILD'))
@@ -169,12 +170,12 @@ test(
   slow,
   async (t) => {
     const folder = await t.tmp()
-    const signed = await signedIn(folder)
+    const signed = await createSignedSource(folder)
     const treeDigest = new Uint8Array(32).fill(9)
     const artifact = { ...signed.artifact, treeDigest }
     const into = join(folder, 'into')
     try {
-      await buildRelease(shopIn(folder), { ...signed, artifact, into })
+      await buildRelease(createWorkspace(folder), { ...signed, artifact, into })
       t.fail('another tree was taken')
     } catch (error) {
       t.ok(isOtaError(error, 'BUILD_MISMATCH'))
@@ -189,37 +190,37 @@ test(
 
 test('S52 a node that builds gets the signed tree from the blocks of a source', slow, async (t) => {
   const folder = await t.tmp()
-  const signed = await signedIn(folder)
+  const signed = await createSignedSource(folder)
   const own = join(folder, 'tmp/7/tree')
   const order = { ...signed, folder: `${own}.source`, into: own }
   const blocks = readBlocks(signed.bundle)
   await new SourceBuilder(disk).build({ ...order, blocks })
   await verifyTree(disk, own, signed.artifact)
-  t.alike(readdirSync(`${own}.source`), ['bundle'], 'of the workshop nothing is left')
+  t.alike(readdirSync(`${own}.source`), ['bundle'], 'the workspace is removed')
 
   const again = { ...order, folder: join(folder, 'again'), into: join(folder, 'other') }
   const treeDigest = new Uint8Array(32).fill(9)
   const artifact = { ...signed.artifact, treeDigest }
   const other = { ...again, artifact, blocks: readBlocks(signed.bundle) }
-  t.is(await endOf(new SourceBuilder(disk).build(other)), 'BUILD_MISMATCH')
+  t.is(await resultCode(new SourceBuilder(disk).build(other)), 'BUILD_MISMATCH')
   const long = { ...again, folder: join(folder, 'long'), blocks: readBlocks(signed.bundle, 2) }
-  t.is(await endOf(new SourceBuilder(disk).build(long)), 'LENGTH_EXCEEDED')
+  t.is(await resultCode(new SourceBuilder(disk).build(long)), 'LENGTH_EXCEEDED')
   const away = new SourceBuilder(disk, { path: '/nonexistent' })
-  t.is(await endOf(away.check()), 'CANNOT_BUILD')
+  t.is(await resultCode(away.check()), 'CANNOT_BUILD')
   const bare = new SourceBuilder(disk, { git: 'no-git-here' })
-  t.is(await endOf(bare.check()), 'CANNOT_BUILD', 'before anything is fetched for it')
-  t.is(await endOf(away.build({ ...again, blocks: readBlocks(signed.bundle) })), 'CANNOT_BUILD')
+  t.is(await resultCode(bare.check()), 'CANNOT_BUILD', 'before anything is fetched for it')
+  t.is(await resultCode(away.build({ ...again, blocks: readBlocks(signed.bundle) })), 'CANNOT_BUILD')
   t.absent(existsSync(again.into))
 })
 
-async function endOf(deed: Promise<void>): Promise<string> {
-  return await deed.then(
+async function resultCode(task: Promise<void>): Promise<string> {
+  return await task.then(
     () => 'built',
     (error: unknown) => (isOtaError(error) ? error.code : String(error))
   )
 }
 
-/** The bundle as a core gives it, so many times. */
+/** Yields the bundle `times` times. */
 async function* readBlocks(file: string, times = 1): AsyncGenerator<Bytes> {
   for (let i = 0; i < times; i += 1) yield new Uint8Array(await disk.readAt(file, 0, 1e9))
 }
@@ -247,7 +248,7 @@ test(
         ...files
       }
       try {
-        await signedIn(own, all)
+        await createSignedSource(own, all)
         t.fail(name)
       } catch (error) {
         t.ok(isOtaError(error, 'DEPENDENCY_DRIFT'), name)
@@ -260,7 +261,7 @@ test(
       )
     }
     const listed = { ...sourceFiles, [recipeFile]: asFolder(await folderHash(folder)) }
-    t.is(await outcome(folder, await signedIn(join(folder, 'whole'), listed)), 'built')
+    t.is(await outcome(folder, await createSignedSource(join(folder, 'whole'), listed)), 'built')
   }
 )
 
@@ -270,7 +271,7 @@ test('S52 a source without a signed tree for this platform is not for this machi
   t.is(text, 'linux-x64, offered: a source alone, of which no tree is signed')
 })
 
-/** What the recipe lists is not in the source. */
+/** A recipe that lists a missing dependency. */
 function gone(): string {
   const own = { path: 'vendor/hello.js', hash: toHex(hash([fromText(vendored)])) }
   const away = { path: 'vendor/away.tgz', hash: '00'.repeat(32) }
@@ -286,9 +287,9 @@ async function folderHash(folder: string): Promise<Bytes> {
   return (await packTree(disk, join(folder, 'as-folder'))).treeDigest
 }
 
-test('S52 S53 signers review a source, and a builder attests what it gives', slow, async (t) => {
+test('S52 S53 signers review a source and a builder attests its output', slow, async (t) => {
   const desk = new InsideDesk(await t.tmp())
-  const sure = ['--json', '-y'] as const
+  const flags = ['--json', '-y'] as const
   await desk.found(['a'], '--builder', 'acme=file:a.card', '--attest', '1')
   const repository = desk.file('repository')
   const commit = layRepository(repository, sourceFiles)
@@ -296,7 +297,7 @@ test('S52 S53 signers review a source, and a builder attests what it gives', slo
   await desk.must('a', 'pack', ...tag, '--into', 'file:tree', '-o', 'file:app.source')
   await desk.must('a', 'pack', 'file:tree', '-o', 'file:r1.pack')
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r1.req']
-  const alone = await desk.run('a', 'propose', 'file:app.source', ...kind, ...sure)
+  const alone = await desk.run('a', 'propose', 'file:app.source', ...kind, ...flags)
   t.is(alone.exit, 2, 'a source alone signs no tree')
   const files = ['file:r1.pack', 'file:app.source']
   const { release } = await desk.must('a', 'propose', ...files, ...kind)
@@ -308,37 +309,37 @@ test('S52 S53 signers review a source, and a builder attests what it gives', slo
   await desk.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
 
   const attest = ['attest', String(release).slice(0, 8), '--recipe', '--alone']
-  const said = await desk.run('a', ...attest, ...sure)
-  t.is(said.exit, 0, said.stderr)
-  const { data } = last(said)!
+  const result = await desk.run('a', ...attest, ...flags)
+  t.is(result.exit, 0, result.stderr)
+  const { data } = last(result)!
   t.is(data['equal'], true)
   t.ok(typeof data['recipe'] === 'string')
-  const both = await desk.run('a', ...attest, '--build', 'file:tree', ...sure)
+  const both = await desk.run('a', ...attest, '--build', 'file:tree', ...flags)
   t.is(both.exit, 2)
   t.is((await needJail()).kind, jail?.kind)
 
-  // the bundle is gone from the desk: it comes from the core that the release names
+  // Without a local copy, the bundle is read from the release's core.
   const packs = join(desk.person('a').home, 'packs')
   for (const name of readdirSync(packs).filter((one) => one.endsWith('.bundle'))) {
     await disk.remove(join(packs, name))
   }
-  const again = await desk.run('a', ...attest, ...sure)
+  const again = await desk.run('a', ...attest, ...flags)
   t.is(again.exit, 0, again.stderr)
 })
 
-test('S53 a publisher cannot bundle what drifted', slow, async (t) => {
+test('S53 packing rejects dependency drift', slow, async (t) => {
   const desk = new InsideDesk(await t.tmp())
   layFiles(desk.file('source'), { ...sourceFiles, 'vendor/more.js': 'x\n' })
   const ended = await desk.run('a', 'pack', '--source', 'file:source', '-o', 'file:x', '--json')
   t.is(ended.exit, 15)
   t.is(last(ended)?.code, 'DEPENDENCY_DRIFT')
   t.absent(existsSync(desk.file('x')))
-  for (const words of [
+  for (const args of [
     ['--tag', 'v1'],
     ['--source', 'file:source', '--git', 'file:source'],
     ['file:source', '--source', 'file:source'],
     ['--into', 'file:y']
   ]) {
-    t.is((await desk.run('a', 'pack', ...words, '--json')).exit, 2, words.join(' '))
+    t.is((await desk.run('a', 'pack', ...args, '--json')).exit, 2, args.join(' '))
   }
 })

@@ -1,5 +1,4 @@
-// What a node does with a version that fails, with one that others stop, and with one it left: on
-// paper, so that every moment can be tried.
+// Failures, halts and quarantine in the cutover state machine, in simulated time.
 import test from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { Event } from '../../lib/cutover/events.ts'
@@ -34,7 +33,7 @@ function reportOf(world: World): string {
   return report?.tag === 'report' ? `${report.result} ${report.why} ${report.reason}` : 'none'
 }
 
-test('S64: who is on trial goes back at its own moment, by a word of the fleet', (t) => {
+test('S64: a halt or abort rolls back a trial at the scheduled time', (t) => {
   for (const rules of plans) {
     for (const why of ['halted', 'aborted'] as const) {
       const world = onTrial(rules)
@@ -56,7 +55,7 @@ test('S64: who is on trial goes back at its own moment, by a word of the fleet',
   }
 })
 
-test('S70: a version that dies, loops, hangs or is unwell goes back, by its own fault', (t) => {
+test('S70: a crashing, hanging or unhealthy version is rolled back and blamed', (t) => {
   const failures: readonly (readonly [string, (world: World) => void])[] = [
     ['exit', (world) => world.exit(slotOf(world))],
     ['watchdog', (world) => world.tell({ tag: 'watchdog', slot: slotOf(world) })],
@@ -92,7 +91,7 @@ test('S70: a version that dies, loops, hangs or is unwell goes back, by its own 
   }
 })
 
-test('S74: the old version dies while it watches, and the new one goes on alone', (t) => {
+test('S74: the trial continues if the old version exits', (t) => {
   for (const rules of plans) {
     const world = onTrial(rules)
     const old = slotOf(world) === 'a' ? 'b' : 'a'
@@ -102,12 +101,12 @@ test('S74: the old version dies while it watches, and the new one goes on alone'
     t.is(world.edges.at(-1), 16)
     world.pass(700_000)
     t.is(world.pointer?.phase, 'committed')
-    // Two writers of one state would have thrown in the world.
+    // The simulation throws if two processes write the same state.
     t.is([world.procs.a, world.procs.b].filter((proc) => proc?.role === 'primary').length, 1)
   }
 })
 
-test('S74: a take-back that the launcher did alone is taken up, and journaled afterwards', (t) => {
+test('S74: a rollback by the launcher is adopted and journaled', (t) => {
   const world = onTrial({ plan: { level: 2 } })
   t.alike(world.commands('arm'), [{ tag: 'arm', on: 'b', to: 'a' }])
   world.kill('b')
@@ -118,7 +117,7 @@ test('S74: a take-back that the launcher did alone is taken up, and journaled af
   t.alike(world.edges.slice(-2), [31, 33])
 })
 
-test('S76: a check that failed before is held against nobody', (t) => {
+test('S76: an unhealthy baseline is not blamed on the release', (t) => {
   for (const rules of plans) {
     const sick = installed(releaseA, { ...rules, start: { [releaseB]: 'exit' } })
     sick.tell({ tag: 'unhealthy', slot: 'a' })
@@ -148,7 +147,7 @@ test('S77: nothing waits for a report', (t) => {
   }
 })
 
-test('S78: announced a thousand times it leaves one line, whatever the cause', (t) => {
+test('S78: repeated announcements of a quarantined release write nothing', (t) => {
   const causes: readonly (readonly [string, (world: World) => void])[] = [
     ['host', (world) => dropFor(world, 'disk')],
     ['own', (world) => dropFor(world, 'tree-rule')],
@@ -178,7 +177,7 @@ test('S78: announced a thousand times it leaves one line, whatever the cause', (
   }
 })
 
-test('S78: the times of a host’s retries outlive the daemon', (t) => {
+test('S78: host retry delays survive a daemon restart', (t) => {
   const world = installed(releaseA)
   for (const delay of [30 * MINUTE, HOUR, 2 * HOUR]) {
     dropFor(world, 'port')

@@ -1,3 +1,4 @@
+/** Shadow runs detect undeclared network access and writes to live state. */
 import { execFileSync } from 'node:child_process'
 import { readdirSync, readFileSync, statSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,21 +14,21 @@ const slow = { skip, timeout: 180_000 }
 const full = { skip: skip || (await loadNative()) === null, timeout: 180_000 }
 
 test(
-  'S71 what neither the candidate declares nor the incumbent used is refused, with a list',
+  'S71 rejects and lists new, undeclared destinations',
   full,
   async (t) => {
-    const room = await ShadowRoom.open(await t.tmp())
+    const harness = await ShadowRoom.open(await t.tmp())
     const old = { PHONE_KIND: 'named', PHONE_TARGET: 'updates.example.test' }
-    await room.install('old', { from: 'phoning', local: { env: old } })
-    const from = await room.live('old', {})
-    const first = await room.shadow('old')
-    t.is(first.report?.phoneHome, 'fail', 'nobody vouches for a first install')
-    await room.install('same', { from: 'phoning', local: { env: old } })
-    const same = await room.shadow('same', { from })
+    await harness.install('old', { from: 'phoning', local: { env: old } })
+    const from = await harness.live('old', {})
+    const first = await harness.shadow('old')
+    t.is(first.report?.phoneHome, 'fail', 'a first install has no baseline')
+    await harness.install('same', { from: 'phoning', local: { env: old } })
+    const same = await harness.shadow('same', { from })
     t.alike(same.event, { tag: 'shadowed', op: 2, shadow: 'pass', phoneHome: 'pass' })
     const other = { PHONE_KIND: 'named', PHONE_TARGET: 'collector.other.test' }
-    await room.install('other', { from: 'phoning', local: { env: other } })
-    const found = await room.shadow('other', { from })
+    await harness.install('other', { from: 'phoning', local: { env: other } })
+    const found = await harness.shadow('other', { from })
     t.alike(found.event, { tag: 'failed', op: 3, reason: 'phone-home' })
     t.is(codeOf('phone-home'), 'EGRESS')
     t.alike(found.report?.unexpected.map(showDestination), [
@@ -35,16 +36,16 @@ test(
       'tcp collector.other.test:443'
     ])
     const lines = found.report === null ? [] : showShadowReport(found.report)
-    t.ok(lines.includes('undeclared: tcp collector.other.test:443'), 'people are told')
+    t.ok(lines.includes('undeclared: tcp collector.other.test:443'), 'shown in the report')
   }
 )
 
-test('S71 without the means to look the answer is unavailable, whoever asks', async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
-  await room.install('app', { from: 'phoning' })
+test('S71 the egress check is unavailable without a sandbox', async (t) => {
+  const harness = await ShadowRoom.open(await t.tmp())
+  await harness.install('app', { from: 'phoning' })
   const none = await findJail({ path: '/nowhere' })
   for (const phoneHome of ['prefer', 'require'] as const) {
-    const { event } = await room.shadow(
+    const { event } = await harness.shadow(
       'app',
       { phoneHome },
       {
@@ -56,12 +57,12 @@ test('S71 without the means to look the answer is unavailable, whoever asks', as
   }
 })
 
-/** An app that does `deed` with the path of the live state once it serves. */
-const writer = (deed: string): string => `
+/** Source of an app that runs `action` once listening, with the live state path in `live`. */
+const writer = (action: string): string => `
   const fs = require('fs')
   const live = process.env.LIVE
   require('http').createServer((q, r) => r.end('ok')).listen(8138, '127.0.0.1', () => {
-    try { ${deed} } catch (error) { console.log(error.message) }
+    try { ${action} } catch (error) { console.log(error.message) }
   })`
 
 const ota = JSON.stringify({
@@ -77,11 +78,11 @@ const ota = JSON.stringify({
 })
 
 test(
-  'S72 a candidate that writes the live state finds a bait, and fails for it',
+  'S72 writes to live state hit a decoy and fail the candidate',
   slow,
   async (t) => {
     const folder = await t.tmp()
-    const deeds: readonly [string, string, readonly string[]][] = [
+    const actions: readonly [string, string, readonly string[]][] = [
       [
         'changes',
         "const f = fs.openSync(live + '/users', 'r+'); fs.writeSync(f, 'mallory')",
@@ -100,22 +101,22 @@ test(
       ['reads', "fs.readFileSync(live + '/users'); fs.readdirSync(live)", []],
       ['copy', "fs.writeFileSync(process.env.OTA_STATE_DIR + '/users', 'bob')", []]
     ]
-    const done = deeds.map(async ([name, deed, paths]) => {
-      const room = await ShadowRoom.open(join(folder, name))
+    const done = actions.map(async ([name, action, paths]) => {
+      const harness = await ShadowRoom.open(join(folder, name))
       const plain = { 'app.js': writer(''), 'ota.json': ota }
-      await room.install('old', { from: plain })
-      const from = await room.live('old', { users: 'alice' })
-      const live = room.home.places('old', from.gen).state
+      await harness.install('old', { from: plain })
+      const from = await harness.live('old', { users: 'alice' })
+      const live = harness.home.places('old', from.gen).state
       const before = statSync(join(live, 'users'), { bigint: true }).ctimeNs
       const env = { LIVE: live }
-      await room.install('app', { from: { ...plain, 'app.js': writer(deed) }, local: { env } })
-      const { event, report } = await room.shadow('app', { from, phoneHome: 'off' })
+      await harness.install('app', { from: { ...plain, 'app.js': writer(action) }, local: { env } })
+      const { event, report } = await harness.shadow('app', { from, phoneHome: 'off' })
       t.alike(report?.written, paths, `${name}: ${report?.output}`)
       const bad = { tag: 'failed', op: 1, reason: 'shadow-write' }
       const good = { tag: 'shadowed', op: 1, shadow: 'pass', phoneHome: 'off' }
       t.alike(event, paths.length === 0 ? good : bad)
       t.is(codeOf('shadow-write'), 'SHADOW_WRITE')
-      const events = room.logged.filter((one) => one.event === 'shadow-write')
+      const events = harness.logged.filter((one) => one.event === 'shadow-write')
       t.is(events.length, paths.length === 0 ? 0 : 1, 'the try is an event')
       t.is(readFileSync(join(live, 'users'), 'utf8'), 'alice')
       t.alike(readdirSync(live), ['users'])
@@ -125,22 +126,22 @@ test(
   }
 )
 
-test('S72 an append-only state is shown itself, and cannot be written', slow, async (t) => {
-  const room = await ShadowRoom.open(await t.tmp())
+test('S72 append-only state is mounted read-only', slow, async (t) => {
+  const harness = await ShadowRoom.open(await t.tmp())
   const tries = `if (process.env.OTA_STATE_RO !== '1') process.exit(9)
     console.log(fs.readFileSync(process.env.OTA_STATE_DIR + '/users', 'utf8'))
     fs.appendFileSync(process.env.OTA_STATE_DIR + '/users', 'mallory')`
   const only = ota.replace('"snapshot"', '"append-only"').replace(/"check":\{[^}]*\},/, '')
-  await room.install('old', { from: { 'app.js': writer(''), 'ota.json': only } })
-  const from = await room.live('old', { users: 'alice' })
-  const live = room.home.places('old', from.gen).state
+  await harness.install('old', { from: { 'app.js': writer(''), 'ota.json': only } })
+  const from = await harness.live('old', { users: 'alice' })
+  const live = harness.home.places('old', from.gen).state
   if (process.getuid?.() === 0) {
-    const { event } = await room.shadow('old', { from, phoneHome: 'off' })
-    t.is(event?.tag === 'shadowed' ? event.shadow : '', 'unavailable', 'nobody is root in a jail')
+    const { event } = await harness.shadow('old', { from, phoneHome: 'off' })
+    t.is(event?.tag === 'shadowed' ? event.shadow : '', 'unavailable', 'the sandbox never runs as root')
     execFileSync('chown', ['-R', '1000:1000', live])
   }
-  await room.install('app', { from: { 'app.js': writer(tries), 'ota.json': only } })
-  const { report } = await room.shadow('app', { from, phoneHome: 'off' })
+  await harness.install('app', { from: { 'app.js': writer(tries), 'ota.json': only } })
+  const { report } = await harness.shadow('app', { from, phoneHome: 'off' })
   t.is(report?.state?.how, 'live')
   t.ok(report?.output.startsWith('alice'), report?.output)
   t.ok(/EROFS|EACCES/.test(report?.output ?? ''), report?.output)

@@ -1,3 +1,4 @@
+/** Faulty and hostile state migrations. */
 import { existsSync, lstatSync, readdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -6,7 +7,7 @@ import { skip, two } from '../host/state-lab.ts'
 import { failed, migrated, ready } from '../host/state-moves.ts'
 
 test(
-  'S73 a migration that throws, hangs or says nothing leaves all as it was',
+  'S73 a throwing, hanging or silent migration leaves state unchanged',
   { skip },
   async (t) => {
     for (const hook of ['throws', 'silent', 'other-schema']) {
@@ -29,13 +30,13 @@ test('S73 a version whose migration loses users is not taken', { skip }, async (
   }
 })
 
-test('S73 a migration that fills the disk is ended by what it may use', { skip }, async (t) => {
+test('S73 a migration is stopped at its disk limit', { skip }, async (t) => {
   const limits = { disk: 64 * 2 ** 20 }
   const fills = await ready(t, 'stateful-2', { hook: 'fills', change: { limits } })
   t.alike(await migrated(t, fills), failed('migrate'))
 })
 
-test('S73 a rerun that makes something else is found in the rehearsal', { skip }, async (t) => {
+test('S73 the rehearsal detects a non-deterministic migration', { skip }, async (t) => {
   const { lab, from, before } = await ready(t, 'stateful-2', { hook: 'differs' })
   const copy = await lab.copy(2, from.gen)
   t.alike(await lab.state.rehearse(2, two, from, copy), failed('migrate'))
@@ -44,7 +45,7 @@ test('S73 a rerun that makes something else is found in the rehearsal', { skip }
 })
 
 test(
-  'S73 a rehearsal can be run again from nothing and says when to come back',
+  'S73 a rehearsal is repeatable and can request a retry',
   { skip },
   async (t) => {
     const good = await ready(t, 'stateful-2')
@@ -52,7 +53,7 @@ test(
     for (let run = 0; run < 2; run++) {
       const event = await good.lab.state.rehearse(2, two, good.from, copy)
       t.is(event.tag, 'rehearsed')
-      t.ok(event.tag === 'rehearsed' && (event.pauseMs ?? 0) > 0, 'and how long nobody may write')
+      t.ok(event.tag === 'rehearsed' && (event.pauseMs ?? 0) > 0, 'estimates the write pause')
     }
     t.ok(existsSync(join(good.lab.home.rehearsed(2), 'users/ada.json')))
     t.alike(readdirSync(good.lab.home.snapshots(2)).toSorted(), ['made', 'state'])
@@ -64,14 +65,14 @@ test(
       await later.lab.copy(2, later.from.gen)
     )
     t.alike(event, { tag: 'retry-later', op: 2 })
-    t.alike(await migrated(t, later), failed('migrate'), 'in the hand-over nobody waits')
+    t.alike(await migrated(t, later), failed('migrate'), 'no retry during handover')
   }
 )
 
 test('S73 a migration reaches nothing but its own new folder', { skip }, async (t) => {
-  const told = await ready(t, 'stateful-2', { hook: 'reaches-out' })
-  t.alike(await migrated(t, told), { tag: 'sealed', op: 2, gen: '2-2' })
-  const { gens } = told.lab.home
+  const setup = await ready(t, 'stateful-2', { hook: 'reaches-out' })
+  t.alike(await migrated(t, setup), { tag: 'sealed', op: 2, gen: '2-2' })
+  const { gens } = setup.lab.home
   t.absent(existsSync(join(gens.path('2-2'), 'done')))
   t.ok(lstatSync(join(gens.path('2-2'), 'outside')).isSymbolicLink(), 'kept, and never followed')
   const { uid } = lstatSync('/etc')
@@ -81,7 +82,7 @@ test('S73 a migration reaches nothing but its own new folder', { skip }, async (
 })
 
 test(
-  'S76 what the old version says against its own state is not blamed on the new',
+  'S76 already invalid state is not blamed on the new version',
   { skip },
   async (t) => {
     const { lab, from } = await ready(t, 'stateful-2')

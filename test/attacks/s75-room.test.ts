@@ -1,3 +1,4 @@
+/** Upgrades and rollbacks on a full disk. */
 import { execFileSync } from 'node:child_process'
 import { existsSync, lstatSync, mkdirSync, statSync, symlinkSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -9,8 +10,8 @@ import { JournalFile } from '../../lib/host/files/journal-file.ts'
 import { Lab, one, skip, two } from '../host/state-lab.ts'
 import { skipTest } from '../tools/skip.ts'
 
-/** A home on a disk of its own; null where none can be mounted. */
-async function onDisk(t: TestContext, options: string): Promise<string | null> {
+/** Mounts a tmpfs and returns its path. Skips the test and returns null if mounting fails. */
+async function mountTmpfs(t: TestContext, options: string): Promise<string | null> {
   const folder = join(await t.tmp(), 'disk')
   mkdirSync(folder, { mode: 0o700 })
   try {
@@ -28,8 +29,8 @@ function remount(folder: string, options: string): void {
   execFileSync('mount', ['-o', `remount,${options}`, folder], { stdio: 'ignore' })
 }
 
-test('S75 state of 64 MB beside 32 MB of room is refused before the app is stopped', async (t) => {
-  const path = await onDisk(t, 'size=100m')
+test('S75 insufficient space is detected before the app is stopped', async (t) => {
+  const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
   const lab = await Lab.open(t, path)
   const from = await lab.first({ ada: 'Ada' })
@@ -49,8 +50,8 @@ test('S75 state of 64 MB beside 32 MB of room is refused before the app is stopp
   t.is((await lab.prepare(2, two, from)).tag, 'prepared')
 })
 
-test('S75 a disk without room for more files is refused likewise', async (t) => {
-  const path = await onDisk(t, 'size=400m,nr_inodes=90')
+test('S75 insufficient inodes fail the preflight', async (t) => {
+  const path = await mountTmpfs(t, 'size=400m,nr_inodes=90')
   if (path === null) return
   const lab = await Lab.open(t, path)
   const from = await lab.first({ ada: 'Ada' })
@@ -63,8 +64,8 @@ test('S75 a disk without room for more files is refused likewise', async (t) => 
   })
 })
 
-test('S75 on a full disk a way back is still written, out of the reserve', async (t) => {
-  const path = await onDisk(t, 'size=100m')
+test('S75 a rollback on a full disk uses the reserve', async (t) => {
+  const path = await mountTmpfs(t, 'size=100m')
   if (path === null) return
   const lab = await Lab.open(t, path)
   const from = await lab.first({ ada: 'Ada' })
@@ -79,9 +80,9 @@ test('S75 on a full disk a way back is still written, out of the reserve', async
   writeFileSync(join(path, 'reserve'), '')
   fill(path)
   const back = { op: 2, ...from, phase: 'committed' as const, prev: null }
-  // nothing is left to spend: the old pointer stays whole, and the flip is told as failed
-  const told = await lab.flip(back)
-  t.ok(told.tag === 'flipped' || (told.tag === 'flip-failed' && told.reason === 'disk'))
+  // With the reserve used up, the flip may fail but must leave the old pointer intact.
+  const result = await lab.flip(back)
+  t.ok(result.tag === 'flipped' || (result.tag === 'flip-failed' && result.reason === 'disk'))
   remount(path, 'size=200m')
   t.is((await lab.flip(back)).tag, 'flipped')
   t.ok((await lab.home.gens.metaOf(gen))?.rejected)
@@ -97,7 +98,7 @@ function fill(path: string): void {
     for (let i = 0; ; i++)
       writeFileSync(join(path, `fill-${i}`), new Uint8Array(MIB), { flag: 'a' })
   } catch {
-    // full, which was the wish
+    // The disk is now full.
   }
 }
 
@@ -105,22 +106,22 @@ test(
   'S75 a migration on a disk that others fill is no fault of the release',
   { skip },
   async (t) => {
-    const path = await onDisk(t, 'size=300m')
+    const path = await mountTmpfs(t, 'size=300m')
     if (path === null) return
     const lab = await Lab.open(t, path)
     const from = await lab.first({ ada: 'Ada' })
     await lab.place(two, 'stateful-2', { hook: 'hangs' })
     await lab.prepare(2, two, from)
-    const going = lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
+    const migration = lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
     await lab.until(() => existsSync(lab.home.gens.path('2-2')))
     fill(path)
-    t.alike(await going, { tag: 'failed', op: 2, reason: 'disk' })
+    t.alike(await migration, { tag: 'failed', op: 2, reason: 'disk' })
   }
 )
 
-test('state is given to the app and sealed without following what it holds', async (t) => {
+test('sealing state changes its owner without following symlinks', async (t) => {
   if (process.getuid?.() !== 0) {
-    skipTest(t, 'only root gives files away')
+    skipTest(t, 'chown requires root')
     return
   }
   const folder = await t.tmp()

@@ -1,3 +1,4 @@
+/** Incompatible, malformed and abusive gossip peers. */
 import Protomux from 'protomux'
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -17,7 +18,7 @@ import {
   until
 } from '../net/world.ts'
 
-test('S79 no common version ends the gossip channel and leaves the bytes alone', async (t) => {
+test('S79 a version mismatch closes gossip but keeps replication', async (t) => {
   const network = makeNetwork()
   const old = await makeNode(t, network, { knows: [network.first] })
   const peers = [old.wire.address()!]
@@ -27,15 +28,15 @@ test('S79 no common version ends the gossip channel and leaves the bytes alone',
   await until('both know', () =>
     [old, newer].every(({ events }) => events.some(({ event }) => event === 'gossip-version'))
   )
-  const said = old.events.find(({ event }) => event === 'gossip-version')?.facts
-  t.alike(said && 'code' in said && said.code, 'PROTOCOL_RANGE')
+  const facts = old.events.find(({ event }) => event === 'gossip-version')?.facts
+  t.alike(facts && 'code' in facts && facts.code, 'PROTOCOL_RANGE')
   const [seen] = old.wire.peers()
   t.alike([seen?.protoLow, seen?.protoHigh, seen?.ready], [3, 4, false], 'both ranges are shown')
   t.is(streams.length, 1, 'the stream still replicates')
   t.is(newer.authority.believed.held.size, 0, 'nothing passed on the channel')
 })
 
-test('S79 a range the wrong way round, or no HELLO at all, costs the connection', async (t) => {
+test('S79 an invalid HELLO closes the connection', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const address = node.wire.address()!
@@ -48,7 +49,7 @@ test('S79 a range the wrong way round, or no HELLO at all, costs the connection'
   t.is(node.events.filter(({ event }) => event === 'gossip-cut').length, bad.length)
 })
 
-test('S86 strangers beyond the cap are named others and sent away', async (t) => {
+test('S86 peers over the inbound limit are redirected and disconnected', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first], inboundMax: 2 })
   const address = node.wire.address()!
@@ -70,7 +71,7 @@ test('S86 strangers beyond the cap are named others and sent away', async (t) =>
   await until('a full node still dials', () => dialler.wire.peers().some(({ ready }) => ready))
 })
 
-test('S114 three rejects ban for an hour; the same things reach us through others', async (t) => {
+test('S114 three rejects ban a peer but not the statements it sent', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const address = node.wire.address()!
@@ -89,7 +90,7 @@ test('S114 three rejects ban for an hour; the same things reach us through other
   t.pass('the ban reaches the connection only')
 })
 
-test('S114 a flood costs its frames and nothing else', async (t) => {
+test('S114 a flood is rate-limited while honest peers are served', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const rogue = await dialAsRogue(t, network, { address: node.wire.address()! })
@@ -105,7 +106,7 @@ test('S114 a flood costs its frames and nothing else', async (t) => {
   t.is(rogue.gone, false)
 })
 
-test('S114 channels opened without end cut the connection', async (t) => {
+test('S114 opening too many channels closes the connection', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   const rogue = await dialAsRogue(t, network, { address: node.wire.address()! })
@@ -127,7 +128,7 @@ test('S114 channels opened without end cut the connection', async (t) => {
   t.comment(`cut after ${opened} channels`)
 })
 
-test('no frame, whatever is in it, throws out of a handler', async (t) => {
+test('malformed frames never make a handler throw', async (t) => {
   const network = makeNetwork()
   const node = await makeNode(t, network, { knows: [network.first] })
   for (const number of Object.values(FRAME)) {
@@ -142,7 +143,7 @@ test('no frame, whatever is in it, throws out of a handler', async (t) => {
   t.is(handlerFaults(node.events), 0)
 })
 
-test('S113 among members a stranger gets HELLO and BYE, no stream, no certificate', async (t) => {
+test('S113 a members-only network sends non-members only HELLO and BYE', async (t) => {
   const network = makeNetwork('members')
   const knows = [network.first]
   const certified = (name: string, slot: number): { membership: Bytes; nodePair: KeyPair } => {
@@ -173,5 +174,5 @@ test('S113 among members a stranger gets HELLO and BYE, no stream, no certificat
 })
 
 function noop(): void {
-  // Nothing is sent, nothing is awaited.
+  // Intentionally empty.
 }

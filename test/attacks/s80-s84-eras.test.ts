@@ -1,5 +1,5 @@
-// S80 to S84: what can go wrong with an era between its announcement and its date. The list is a
-// function of what a quorum signed; the date of the clock; and what has begun stays.
+// S80 to S84: failures between an era's announcement and its activation. The era list depends only
+// on signed statements, and activation is permanent.
 import test from 'brittle'
 import { assert, asyncProperty, shuffledSubarray } from 'fast-check'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -18,14 +18,14 @@ import { foundNetwork, headUnder, makeEra, makeTrust, signEra, testNowMs } from 
 const network = foundNetwork()
 const atMs = testNowMs + 8 * DAY
 
-function say(fields: Partial<Era>, signers?: readonly number[]): Statement {
+function eraStatement(fields: Partial<Era>, signers?: readonly number[]): Statement {
   const head = headUnder(1, network.id)
   return signEra(network.id, makeEra(network.id, { head, name: 'mesh-2', ...fields }), signers)
 }
 
 const date = { action: 'date', at: atMs, onShort: 'force' } as const
-const announced = say({})
-const dated = say({ ...date, seq: 2 })
+const announced = eraStatement({})
+const dated = eraStatement({ ...date, seq: 2 })
 
 async function plansOf(...statements: readonly Statement[]): Promise<readonly EraPlan[]> {
   const node = await nodeOf(network)
@@ -33,7 +33,7 @@ async function plansOf(...statements: readonly Statement[]): Promise<readonly Er
   return erasOf(node.authority.believed)
 }
 
-interface Look {
+interface StepOptions {
   readonly memory?: EraMemory
   readonly nowMs?: number
   readonly isClockOff?: boolean
@@ -42,16 +42,16 @@ interface Look {
 
 const silent: Backing = { ready: false, backedPpm: 0, nodes: 100 }
 
-function look(plans: readonly EraPlan[] | null, given: Look = {}) {
-  const { memory = noEras, nowMs = testNowMs, isClockOff = false, backing = silent } = given
+function step(plans: readonly EraPlan[] | null, options: StepOptions = {}) {
+  const { memory = noEras, nowMs = testNowMs, isClockOff = false, backing = silent } = options
   return stepEras({ plans, memory, nowMs, isClockOff, counters: {}, backing: () => backing })
 }
 
-function phaseOf({ eras }: ReturnType<typeof look>): EraPhase | undefined {
+function phaseOf({ eras }: ReturnType<typeof step>): EraPhase | undefined {
   return eras[0]?.phase
 }
 
-function voices(have: number, of: number): readonly Voice[] {
+function signals(have: number, of: number): readonly Voice[] {
   return Array.from({ length: of }, (_, n) => ({ bits: n < have ? 1 : 0, weight: 1 }))
 }
 
@@ -65,10 +65,10 @@ async function codeOf(fn: () => unknown): Promise<string> {
   return 'accepted'
 }
 
-test('S81: any order and any repetition of the words gives one list', async (t) => {
-  const other = say({ name: 'wire-3', bit: 1 })
-  const sooner = say({ ...date, name: 'wire-3', bit: 1, seq: 2, at: atMs - HOUR })
-  const moved = say({ ...date, seq: 3, at: atMs + DAY })
+test('S81: the era list is independent of statement order and repetition', async (t) => {
+  const other = eraStatement({ name: 'wire-3', bit: 1 })
+  const sooner = eraStatement({ ...date, name: 'wire-3', bit: 1, seq: 2, at: atMs - HOUR })
+  const moved = eraStatement({ ...date, seq: 3, at: atMs + DAY })
   const words = [announced, dated, moved, other, sooner]
   const expected = await plansOf(...words)
   t.alike(
@@ -77,7 +77,7 @@ test('S81: any order and any repetition of the words gives one list', async (t) 
       ['wire-3', 2],
       ['mesh-2', 3]
     ],
-    'by date, each by its newest word'
+    'sorted by date, using the newest statement'
   )
   const anyOrder = asyncProperty(
     shuffledSubarray([...words, ...words], { minLength: words.length * 2 }),
@@ -89,24 +89,24 @@ test('S81: any order and any repetition of the words gives one list', async (t) 
   await assert(anyOrder, { numRuns: 20 })
 })
 
-test('S81: an older list replayed to a node that knew more begins nothing', async (t) => {
-  const cancelled = await plansOf(announced, dated, say({ action: 'cancel', seq: 3 }))
-  const { memory } = look(cancelled)
-  const replayed = look(await plansOf(announced, dated), { memory, nowMs: atMs + DAY })
+test('S81: replaying an older list does not activate a cancelled era', async (t) => {
+  const cancelled = await plansOf(announced, dated, eraStatement({ action: 'cancel', seq: 3 }))
+  const { memory } = step(cancelled)
+  const replayed = step(await plansOf(announced, dated), { memory, nowMs: atMs + DAY })
   t.is(phaseOf(replayed), 'lapsed')
 })
 
-test('a word with k − 1 signatures is none, whatever its number', async (t) => {
-  const plans = await plansOf(announced, dated, say({ action: 'cancel', seq: 9 }, [1]))
+test('an era statement without a quorum is ignored', async (t) => {
+  const plans = await plansOf(announced, dated, eraStatement({ action: 'cancel', seq: 9 }, [1]))
   t.alike([plans[0]?.seq, plans[0]?.stand], [2, 'dated'])
 })
 
-test('two words with one number: neither counts until a higher one', async (t) => {
-  const rival = say({ ...date, seq: 2, at: atMs + DAY })
+test('conflicting era statements are disputed until a higher one arrives', async (t) => {
+  const rival = eraStatement({ ...date, seq: 2, at: atMs + DAY })
   const plans = await plansOf(announced, dated, rival)
-  t.is(phaseOf(look(plans, { nowMs: atMs + 9 * DAY })), 'disputed')
-  const ended = await plansOf(announced, dated, rival, say({ ...date, seq: 3 }))
-  t.is(phaseOf(look(ended, { nowMs: atMs })), 'active')
+  t.is(phaseOf(step(plans, { nowMs: atMs + 9 * DAY })), 'disputed')
+  const ended = await plansOf(announced, dated, rival, eraStatement({ ...date, seq: 3 }))
+  t.is(phaseOf(step(ended, { nowMs: atMs })), 'active')
 })
 
 test('S82: dates too soon, too late to be moved, or beyond the trust', async (t) => {
@@ -140,21 +140,21 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
   t.is(await codeOf(cancel(late, true)), 'accepted')
   t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'what has begun is not called off')
 
-  // A quorum that signs one all the same is followed by nobody.
-  const signedTooSoon = await plansOf(announced, say({ ...date, seq: 2, at: testNowMs + DAY }))
-  t.is(phaseOf(look(signedTooSoon, { nowMs: atMs })), 'void')
+  // Nodes ignore a date that is too soon even if a quorum signs it.
+  const signedTooSoon = await plansOf(announced, eraStatement({ ...date, seq: 2, at: testNowMs + DAY }))
+  t.is(phaseOf(step(signedTooSoon, { nowMs: atMs })), 'void')
 })
 
-test('what has begun is not judged again: moved, cancelled, without its signers', async (t) => {
-  const { memory } = look(await plansOf(announced, dated), { nowMs: atMs })
+test('an active era stays active if moved, cancelled or unsigned', async (t) => {
+  const { memory } = step(await plansOf(announced, dated), { nowMs: atMs })
   const later = [
-    await plansOf(announced, dated, say({ action: 'cancel', seq: 3 })),
-    await plansOf(announced, dated, say({ ...date, seq: 3, at: atMs + 30 * DAY })),
+    await plansOf(announced, dated, eraStatement({ action: 'cancel', seq: 3 })),
+    await plansOf(announced, dated, eraStatement({ ...date, seq: 3, at: atMs + 30 * DAY })),
     [],
     null
   ]
-  for (const plans of later) t.is(phaseOf(look(plans, { memory, nowMs: atMs + 1 })), 'active')
-  t.is(look(null, { memory, nowMs: 0 }).memory, memory, 'nor by a clock that falls back')
+  for (const plans of later) t.is(phaseOf(step(plans, { memory, nowMs: atMs + 1 })), 'active')
+  t.is(step(null, { memory, nowMs: 0 }).memory, memory, 'nor by a clock that falls back')
 })
 
 test('a trust that would leave an era without its quorum names it', async (t) => {
@@ -166,21 +166,21 @@ test('a trust that would leave an era without its quorum names it', async (t) =>
     return lapsingEras(node.authority.believed, next).map(({ body }) => `${body.name} ${body.seq}`)
   }
   t.alike(namesAfter([1, 2, 5]), [])
-  t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only its newest word counts')
+  t.alike(namesAfter([2, 5, 6]), ['mesh-2 2'], 'only the newest statement counts')
 })
 
 test('S84: a list that cannot be read any more stays as it was', async (t) => {
-  const { memory } = look(await plansOf(announced, dated))
-  t.is(phaseOf(look(null, { memory, nowMs: atMs - 1 })), 'dated')
-  t.is(phaseOf(look(null, { memory, nowMs: atMs })), 'active')
-  t.alike(look(null).eras, [], 'and nothing is made up')
+  const { memory } = step(await plansOf(announced, dated))
+  t.is(phaseOf(step(null, { memory, nowMs: atMs - 1 })), 'dated')
+  t.is(phaseOf(step(null, { memory, nowMs: atMs })), 'active')
+  t.alike(step(null).eras, [], 'and nothing is made up')
 })
 
 test('a partition across the date: both sides switch at the same moment', async (t) => {
   const plans = await plansOf(announced, dated)
-  const sides = [look(plans), look(plans)].map(({ memory }) => [
-    phaseOf(look(plans, { memory, nowMs: atMs - 1 })),
-    look(plans, { memory, nowMs: atMs + 5 * HOUR }).eras[0]?.begunMs
+  const sides = [step(plans), step(plans)].map(({ memory }) => [
+    phaseOf(step(plans, { memory, nowMs: atMs - 1 })),
+    step(plans, { memory, nowMs: atMs + 5 * HOUR }).eras[0]?.begunMs
   ])
   t.alike(sides, [
     ['dated', atMs],
@@ -190,9 +190,9 @@ test('a partition across the date: both sides switch at the same moment', async 
 
 test('a clock that is ten days off waits, and ends up where the others are', async (t) => {
   const plans = await plansOf(announced, dated)
-  const wrong = look(plans, { nowMs: testNowMs + 10 * DAY, isClockOff: true })
+  const wrong = step(plans, { nowMs: testNowMs + 10 * DAY, isClockOff: true })
   t.alike([phaseOf(wrong), wrong.eras[0]?.waitsForClock], ['dated', true])
-  const late = look(plans, { memory: wrong.memory, nowMs: atMs + DAY })
+  const late = step(plans, { memory: wrong.memory, nowMs: atMs + DAY })
   t.alike([phaseOf(late), late.eras[0]?.begunMs], ['active', atMs])
 })
 
@@ -202,11 +202,11 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
   await node.take(announced)
   const draft = (have: number, forced: boolean, hours = 2) =>
     codeOf(() => {
-      const now = voices(have, 100)
+      const now = signals(have, 100)
       const heard = { now, hours: Array.from({ length: hours }, () => now), nodes: 100 }
       const readiness = readinessOf({ bit: 0, ...usualTerms }, heard)
-      const wish = { onShort: 'force', forced, readiness, nowMs: testNowMs, signed: 0 } as const
-      draftDate(authority.believed, 'mesh-2', { date: { source: 'time', atMs }, ...wish })
+      const request = { onShort: 'force', forced, readiness, nowMs: testNowMs, signed: 0 } as const
+      draftDate(authority.believed, 'mesh-2', { date: { source: 'time', atMs }, ...request })
     })
   t.is(await draft(94, false), 'ERA_SHARE_LOW')
   t.is(await draft(95, false), 'accepted')
@@ -214,7 +214,7 @@ test('S83: too small a share gives no date, unless a quorum forces it', async (t
   t.is(await draft(50, true), 'accepted')
   const half = readinessOf(
     { bit: 0, thresholdPpm: 960_000, censuses: 1 },
-    { now: voices(970, 1_000), hours: [], nodes: 1_000_000 }
+    { now: signals(970, 1_000), hours: [], nodes: 1_000_000 }
   )
   t.absent(half.ready, 'a sample must leave room for chance')
   const weighed = [
@@ -231,29 +231,29 @@ test('S83: a date left to the fleet: locked in, postponed or given up', async (t
     ['postpone', 'postponed'],
     ['fail', 'failed']
   ] as const) {
-    const plans = await plansOf(announced, say({ ...date, onShort, seq: 2 }))
-    const started = look(plans, { nowMs: before })
+    const plans = await plansOf(announced, eraStatement({ ...date, onShort, seq: 2 }))
+    const started = step(plans, { nowMs: before })
     t.is(phaseOf(started), 'signalling')
-    t.is(phaseOf(look(plans, { memory: started.memory, nowMs: atMs })), end)
+    t.is(phaseOf(step(plans, { memory: started.memory, nowMs: atMs })), end)
 
-    const ready = look(plans, { nowMs: before, backing: { ready: true, backedPpm: 0, nodes: 100 } })
+    const ready = step(plans, { nowMs: before, backing: { ready: true, backedPpm: 0, nodes: 100 } })
     t.is(phaseOf(ready), 'signalling', 'one node alone locks nothing in')
     t.ok(ready.memory.eras[0]?.backs, 'it says so to the others')
     const backing = { ready: false, backedPpm: PPM / 2 + 1, nodes: 100 }
-    const locked = look(plans, { memory: ready.memory, nowMs: before, backing })
+    const locked = step(plans, { memory: ready.memory, nowMs: before, backing })
     t.is(phaseOf(locked), 'locked-in')
-    t.is(phaseOf(look(plans, { memory: locked.memory, nowMs: atMs })), 'active')
+    t.is(phaseOf(step(plans, { memory: locked.memory, nowMs: atMs })), 'active')
 
     const late = { ready: true, backedPpm: 0, nodes: 100 }
-    const tooLate = look(plans, { nowMs: atMs - HOUR, backing: late })
-    t.absent(tooLate.memory.eras[0]?.backs, 'in the last day nobody begins to vote')
-    const away = look(plans, { memory: started.memory, nowMs: atMs + HOUR, backing })
-    t.is(phaseOf(away), 'active', 'who was away follows the others')
+    const tooLate = step(plans, { nowMs: atMs - HOUR, backing: late })
+    t.absent(tooLate.memory.eras[0]?.backs, 'no new votes on the last day')
+    const away = step(plans, { memory: started.memory, nowMs: atMs + HOUR, backing })
+    t.is(phaseOf(away), 'active', 'a node that was offline follows the fleet')
   }
 })
 
 test('S83: near the threshold a fleet agrees, a day before the date', async (t) => {
-  const plans = await plansOf(announced, say({ ...date, onShort: 'postpone', seq: 2 }))
+  const plans = await plansOf(announced, eraStatement({ ...date, onShort: 'postpone', seq: 2 }))
   for (const first of [10, 49, 51, 90]) {
     let memories = Array.from({ length: 100 }, () => noEras)
     for (let hour = 0; hour < 30; hour++) {
@@ -261,10 +261,10 @@ test('S83: near the threshold a fleet agrees, a day before the date', async (t) 
       const backed = memories.filter(({ eras }) => eras[0]?.backs === true).length
       memories = memories.map((memory, n) => {
         const backing = { ready: n < first, backedPpm: (backed * PPM) / 100, nodes: 100 }
-        return look(plans, { memory, nowMs, backing }).memory
+        return step(plans, { memory, nowMs, backing }).memory
       })
     }
-    const ends = memories.map((memory) => phaseOf(look(plans, { memory, nowMs: atMs })))
+    const ends = memories.map((memory) => phaseOf(step(plans, { memory, nowMs: atMs })))
     t.alike([...new Set(ends)], [first > 50 ? 'active' : 'postponed'], `${first} of 100 at first`)
   }
 })

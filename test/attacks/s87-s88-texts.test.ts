@@ -1,3 +1,4 @@
+/** Decoding and displaying untrusted text. */
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import * as fc from 'fast-check'
@@ -9,13 +10,13 @@ import { blob, note, text } from '../../lib/records/codec/values.ts'
 import { sourceFiles } from '../tools/sources.ts'
 import { refusalOf } from '../tools/refusal.ts'
 
-/** A text as a hostile writer sends it: bytes with their length, which no rule looked at. */
-const sent = (words: string): Bytes => encodeWhole(blob(2 ** 21), fromText(words), 'text')
+/** Encodes length-prefixed text without validation. */
+const encodeUnchecked = (value: string): Bytes => encodeWhole(blob(2 ** 21), fromText(value), 'text')
 
-test('S87 a text with control characters, or a long one, is refused where it is read', (t) => {
+test('S87 decoding rejects control characters and oversized text', (t) => {
   const whole = { what: 'text', bytesMax: 2 ** 21 }
   for (const hostile of ['\u001B[2Jall is well', 'one\rtwo', 'bell\u0007', 'c1\u009B31m']) {
-    const bytes = sent(hostile)
+    const bytes = encodeUnchecked(hostile)
     t.is(
       refusalOf(() => decodeWhole(text(64), bytes, whole)),
       'NOT_CANONICAL',
@@ -27,7 +28,7 @@ test('S87 a text with control characters, or a long one, is refused where it is 
       escapeText(hostile)
     )
   }
-  const megabyte = sent('a'.repeat(2 ** 20))
+  const megabyte = encodeUnchecked('a'.repeat(2 ** 20))
   t.is(
     refusalOf(() => decodeWhole(note(4_096), megabyte, whole)),
     'OVER_LIMIT'
@@ -35,24 +36,24 @@ test('S87 a text with control characters, or a long one, is refused where it is 
   t.is(decodeWhole(note(64), encodeWhole(note(64), 'two\nlines', 'text'), whole), 'two\nlines')
 })
 
-test('S87 whatever a text holds, what is shown of it is one line that moves nothing', (t) => {
+test('S87 escaped text is one line without control characters', (t) => {
   fc.assert(
-    fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (foreign) => {
-      return !/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(escapeText(foreign))
+    fc.property(fc.string({ unit: 'binary', maxLength: 200 }), (untrusted) => {
+      return !/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}]/u.test(escapeText(untrusted))
     })
   )
   t.is(escapeText('1.0\u202E0.9\n'), '1.0\\u{202e}0.9\\n')
   t.ok(escapeText('a'.repeat(2 ** 20)).length < 5_000)
 })
 
-test('S88 a foreign version or label never becomes a pattern', (t) => {
+test('S88 an untrusted version or label is never used as a pattern', (t) => {
   t.absent(hasVersion('aaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa', '(a+)+b'))
   t.ok(hasVersion('tool (a+)+b, of today', '(a+)+b'))
   t.absent(hasVersion('20x20.2', '20.20.2'))
-  // Both know only words of this program and folders that its operator named.
-  const own = ['lib/cli/frame/hinted.ts', 'lib/host/doctor/examine.ts']
+  // These files build patterns only from built-in names and operator-supplied paths.
+  const allowed = ['lib/cli/frame/hinted.ts', 'lib/host/doctor/examine.ts']
   const built = sourceFiles('lib').filter((path) =>
     readFileSync(path, 'utf8').includes('new RegExp(')
   )
-  t.alike(built.toSorted(), own.toSorted())
+  t.alike(built.toSorted(), allowed.toSorted())
 })

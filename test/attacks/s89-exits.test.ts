@@ -1,8 +1,9 @@
+/** Abnormal termination of migration hooks. */
 import test from 'brittle'
 import { skip } from '../host/state-lab.ts'
 import { failed, migrated, ready } from '../host/state-moves.ts'
 
-test('S89 exit codes, signals and a gigabyte of words are failures', { skip }, async (t) => {
+test('S89 error exits, signals and excessive output fail a migration', { skip }, async (t) => {
   for (const last of [
     'exit 1',
     'exit 2',
@@ -12,8 +13,8 @@ test('S89 exit codes, signals and a gigabyte of words are failures', { skip }, a
     'exit 64',
     'signal 9'
   ]) {
-    const told = await ready(t, 'stateful-2', { hook: 'exits', last })
-    t.alike(await migrated(t, told), failed('migrate'), last)
+    const setup = await ready(t, 'stateful-2', { hook: 'exits', last })
+    t.alike(await migrated(t, setup), failed('migrate'), last)
   }
   const floods = await ready(t, 'stateful-2', { hook: 'floods' })
   t.alike(await migrated(t, floods), failed('migrate'))

@@ -21,17 +21,17 @@ import {
   signTrust
 } from '../tools/people.ts'
 
-// A network's life in one hat: rotations, releases, controls and their lifting, eras, a revoke.
-// Each signature comes from a carrier of its own, and the carriers come in any order.
+// Rotations, releases, controls, eras and a revocation, delivered one signature at a time in any
+// order.
 const network = foundNetwork()
 const id = network.id
 
 function trustOf(
   version: number,
-  people: readonly number[],
+  members: readonly number[],
   signers: readonly number[]
 ): Statement {
-  const role = { members: people, threshold: 2 }
+  const role = { members, threshold: 2 }
   return signTrust(id, makeTrust({ version, roles: { root: role, release: role } }), signers)
 }
 
@@ -64,25 +64,25 @@ const dated = signEra(id, makeEra(id, { head: under, seq: 2, action: 'cancel' })
 const revoke = signRevoke(id, makeRevoke(id, nodePair(5).key), [4])
 
 const everything = [second, third, old, next, twin, beta, abort, pause, resume, widen, era, dated]
-const carriers: readonly Statement[] = [
+const deliveries: readonly Statement[] = [
   network.first,
   revoke,
   ...everything.flatMap((one) => one.entries.map((entry) => ({ ...one, entries: [entry] })))
 ]
-const calm = ['authority.admitted', 'authority.pending', 'authority.refused', 'authority.lapsed']
+const routineEvents = ['authority.admitted', 'authority.pending', 'authority.refused', 'authority.lapsed']
 
-test('any order of carriers ends in the same belief', async (t) => {
-  const reference = await filled(carriers)
+test('any delivery order yields the same trust state', async (t) => {
+  const reference = await filled(deliveries)
   const { believed } = reference.authority
   t.is(believed.trust?.body.version, 3)
   t.is(believed.releases.length, 4)
   t.is(liveIds(believed).length, 5, 'abort, resume, widen, the newer era, revoke')
   const digest = toHex(authorityDigest(believed))
-  const list = wordsOf(reference)
+  const list = listing(reference)
   let runs = 0
   await assert(
-    asyncProperty(shuffledSubarray([...carriers.keys()], fullLength), async (places) => {
-      const order = places.map((place) => carriers[place]!)
+    asyncProperty(shuffledSubarray([...deliveries.keys()], fullLength), async (places) => {
+      const order = places.map((place) => deliveries[place]!)
       // Some arrive twice, as from two peers, and the node restarts half-way.
       const half = order.length >> 1
       const first = await filled(order.slice(0, half))
@@ -96,16 +96,16 @@ test('any order of carriers ends in the same belief', async (t) => {
   t.is(runs, 60)
 })
 
-test('a belief read back from its files is the belief that was written', async (t) => {
-  const node = await filled(carriers)
-  const again = await node.restart()
-  t.alike(wordsOf(again), wordsOf(node))
-  t.alike(authorityDigest(again.authority.believed), authorityDigest(node.authority.believed))
-  t.alike(again.disk.files(), node.disk.files(), 'nothing is rewritten without need')
-  t.is(again.events.filter(({ event }) => !calm.includes(event)).length, 0)
+test('the trust state survives a restart', async (t) => {
+  const node = await filled(deliveries)
+  const restarted = await node.restart()
+  t.alike(listing(restarted), listing(node))
+  t.alike(authorityDigest(restarted.authority.believed), authorityDigest(node.authority.believed))
+  t.alike(restarted.disk.files(), node.disk.files(), 'nothing is rewritten without need')
+  t.is(restarted.events.filter(({ event }) => !routineEvents.includes(event)).length, 0)
 })
 
-const fullLength = { minLength: carriers.length, maxLength: carriers.length }
+const fullLength = { minLength: deliveries.length, maxLength: deliveries.length }
 
 async function filled(order: readonly Statement[]): Promise<TestNode> {
   const node = await bareNode(network)
@@ -113,11 +113,11 @@ async function filled(order: readonly Statement[]): Promise<TestNode> {
   return node
 }
 
-function wordsOf({ authority }: TestNode): readonly string[] {
+function listing({ authority }: TestNode): readonly string[] {
   return authority.list().map(({ id: one, a, b, sigs }) => `${toHex(one)} ${a} ${b} ${sigs}`)
 }
 
 function same(node: TestNode, list: readonly string[]): boolean {
-  const own = wordsOf(node).map((word) => word.split(' ').slice(0, 3).join(' '))
-  return own.join('\n') === list.map((word) => word.split(' ').slice(0, 3).join(' ')).join('\n')
+  const own = listing(node).map((line) => line.split(' ').slice(0, 3).join(' '))
+  return own.join('\n') === list.map((line) => line.split(' ').slice(0, 3).join(' ')).join('\n')
 }

@@ -24,24 +24,24 @@ import {
 } from '../tools/people.ts'
 
 /** Twelve seconds on an idle machine. */
-const patient = { timeout: 300_000 }
+const slow = { timeout: 300_000 }
 
-// Two nodes that know each other by list, wants and read alone, as AUTH_IDS, AUTH_WANT and AUTH.
+// Nodes sync through `list`, `wants` and `read`, which back AUTH_IDS, AUTH_WANT and AUTH.
 const network = foundNetwork()
 const { id } = network
 
-/** One list of the giver, cut as a frame is, and asks of one frame each until nothing is wanted. */
+/** Syncs one list frame in frame-sized requests. Returns the number of statements requested. */
 async function pull(from: TestNode, to: TestNode): Promise<number> {
   const version = to.authority.believed.trust?.body.version ?? 0
   const list = from.authority.list(version).slice(0, authIdsMax)
-  const given = new Set<string>()
+  const requested = new Set<string>()
   for (;;) {
-    const wanted = to.authority.wants(list).filter((one) => !given.has(toHex(one)))
+    const wanted = to.authority.wants(list).filter((one) => !requested.has(toHex(one)))
     const asked = wanted.slice(0, authWantMax)
-    if (asked.length === 0) return given.size
+    if (asked.length === 0) return requested.size
     await Promise.all(
       asked.map(async (one) => {
-        given.add(toHex(one))
+        requested.add(toHex(one))
         const bytes = from.authority.read(one)
         if (bytes !== null) await to.authority.intake(bytes, 'peer')
       })
@@ -54,13 +54,13 @@ function signersOf({ authority }: TestNode, release: Statement): readonly string
   return known === null ? [] : permission(authority.believed, known).signers.toSorted()
 }
 
-// Person 4 releases from the second trust on; she signs the release that is out already.
+// Signer 5 joins in the second trust and signs the existing release.
 const release = signRelease(id, makeRelease(id), [1, 2])
 const improved = { ...release, entries: [...release.entries, entryOf(release, 5)] }
 const roles = { release: { members: [2, 5, 6], threshold: 2 } }
 const second = signTrust(id, makeTrust({ version: 2, roles }), [1, 2])
 
-test('S91 a signer of the next trust signs first: every node has her entry after it', async (t) => {
+test('S91 a signature made before its trust arrives reaches every node', async (t) => {
   const orders = [
     [release, improved, second],
     [improved, second],
@@ -75,7 +75,7 @@ test('S91 a signer of the next trust signs first: every node has her entry after
     t.is(source.authority.believed.releases.length, 1)
     const newcomer = await nodeOf(network)
     await pull(source, newcomer)
-    t.alike(signersOf(newcomer, release), ['p2', 'p5'], 'who comes later gets it as well')
+    t.alike(signersOf(newcomer, release), ['p2', 'p5'], 'a new node receives it')
     const third = await nodeOf(network)
     await third.take(release)
     t.is(third.authority.believed.releases.length, 1)
@@ -86,7 +86,7 @@ test('S91 a signer of the next trust signs first: every node has her entry after
   }
 })
 
-test('S91 it comes before the trust, the node restarts, and it is asked for again', async (t) => {
+test('S91 an early signature is requested again after a restart', async (t) => {
   const source = await nodeOf(network)
   await source.take(release, second, improved)
   const node = await nodeOf(network)
@@ -97,7 +97,7 @@ test('S91 it comes before the trust, the node restarts, and it is asked for agai
   t.alike(signersOf(again, release), ['p2', 'p5'])
 })
 
-test('S91 more signatures are asked for while few suffice: a rotation needs them', async (t) => {
+test('S91 signatures beyond the quorum are fetched for later rotations', async (t) => {
   const wide = { release: { members: [1, 2, 5], threshold: 2 } }
   const between = signTrust(id, makeTrust({ version: 2, roles: wide }), [1, 2])
   const last = signTrust(id, makeTrust({ version: 3, roles }), [1, 2])
@@ -113,7 +113,7 @@ test('S91 more signatures are asked for while few suffice: a rotation needs them
   t.alike(signersOf(node, release), ['p2', 'p5'])
 })
 
-test('a peer that promises signatures it has not is asked once, and brings nothing', async (t) => {
+test('a peer that overstates its signatures is asked only once', async (t) => {
   const node = await nodeOf(network)
   await node.take(release)
   const lie = { type: 2, id: idOfStatement(release), a: 1, b: 1, sigs: 3 }
@@ -125,8 +125,8 @@ test('a peer that promises signatures it has not is asked once, and brings nothi
 })
 
 test(
-  'S20 who is 400 trusts behind, each of them needed, gets there frame by frame',
-  patient,
+  'S20 a node 400 trusts behind catches up in bounded steps',
+  slow,
   async (t) => {
     const chain = Array.from({ length: 400 }, (_, index) => {
       const version = index + 2
@@ -161,7 +161,7 @@ test(
   }
 )
 
-test('a stolen enrol key revokes 400 slots, and hides no pause behind them', async (t) => {
+test('a flood of revocations does not hide a pause', async (t) => {
   const source = await nodeOf(network)
   const pause = signControl(id, makeControl(id, idOfStatement(release)))
   const { invite } = makeMembership({ network: id, slot: 0, node: 1 })
@@ -174,11 +174,11 @@ test('a stolen enrol key revokes 400 slots, and hides no pause behind them', asy
   t.ok(list.length > authIdsMax, `${list.length} statements`)
   const first = pageOf(list, 0)
   t.ok([release, pause].every((one) => first.slice(0, 4).includes(toHex(idOfStatement(one)))))
-  const told = new Set([0, 1, 2].flatMap((turn) => pageOf(list, turn)))
-  t.is(told.size, list.length, 'and three frames tell of all')
+  const listed = new Set([0, 1, 2].flatMap((turn) => pageOf(list, turn)))
+  t.is(listed.size, list.length, 'and three frames tell of all')
 })
 
-test('what stops a release is asked for before anything that starts one', async (t) => {
+test('aborts are requested before releases', async (t) => {
   const node = await nodeOf(network)
   const source = await nodeOf(network)
   const abort = signControl(id, makeControl(id, idOfStatement(release), { action: 'abort' }))

@@ -1,3 +1,4 @@
+/** Statement storage, recovery from damage and requests for missing statements. */
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { isOtaError, OtaError } from '../../lib/base/errors.ts'
@@ -20,19 +21,19 @@ import {
   wire
 } from '../tools/people.ts'
 
-// Any two of persons 1, 2, 3 release.
+// Releases need two of signers 1 to 3.
 const network = foundNetwork()
 const bare = unsigned(network.id, { tag: 'release', release: makeRelease(network.id) })
 const releaseId = idOfStatement(bare)
 const trusted = `home/statements/trusted/${toName(releaseId)}`
 const pending = `home/statements/pending/${toName(releaseId)}`
 
-test('a statement is a durable file before anybody hears of it', async (t) => {
+test('a statement is persisted before listeners run', async (t) => {
   const node = await nodeOf(network)
   const seen: boolean[] = []
   const stop = node.authority.onChange(() => seen.push(node.disk.files().includes(trusted)))
   await node.take(signed(bare, [1]))
-  t.ok(node.disk.files().includes(pending), 'one signature short lies apart')
+  t.ok(node.disk.files().includes(pending), 'stored as pending')
   t.absent(node.disk.files().includes(trusted))
   await node.take(signed(bare, [2]))
   t.absent(node.disk.files().includes(pending))
@@ -41,14 +42,14 @@ test('a statement is a durable file before anybody hears of it', async (t) => {
   stop()
   stop()
   await node.take(signed(bare, [3]))
-  t.is(seen.length, 2, 'who stopped listening hears no more')
+  t.is(seen.length, 2, 'a removed listener is not called')
 })
 
 test('a disk that fails changes nothing, and the next try goes through', async (t) => {
   const node = await nodeOf(network)
   const before = node.authority.believed
-  let heard = 0
-  node.authority.onChange(() => heard++)
+  let notifications = 0
+  node.authority.onChange(() => notifications++)
   node.disk.beforeWrite = () => {
     throw new OtaError('NO_SPACE', 'the disk is full')
   }
@@ -56,53 +57,53 @@ test('a disk that fails changes nothing, and the next try goes through', async (
   const error = await failed.catch((reason: unknown) => reason)
   t.ok(isOtaError(error, 'NO_SPACE'))
   t.is(node.authority.believed, before)
-  t.is(heard, 0)
+  t.is(notifications, 0)
   node.disk.beforeWrite = () => {}
   t.is(told(await node.take(signed(bare, [1, 2]))), 'admitted')
 })
 
-test('a power cut between any two writes loses nothing that was heard of', async (t) => {
+test('a power cut loses nothing that listeners have seen', async (t) => {
   const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
   const abort = signControl(network.id, makeControl(network.id, releaseId, { action: 'abort' }))
-  const story = [signed(bare, [1]), second, signed(bare, [2]), abort, signed(bare, [3])]
+  const history = [signed(bare, [1]), second, signed(bare, [2]), abort, signed(bare, [3])]
   const whole = await nodeOf(network)
   const total = whole.disk.journal.length
-  await whole.take(...story)
+  await whole.take(...history)
   const writes = whole.disk.journal.length
   let cuts = 0
   for (let cut = total; cut < writes; cut++) {
     const node = await nodeOf(network)
-    const heard: string[] = []
+    const notifications: string[] = []
     node.authority.onChange(({ releases, controls, trust }) => {
-      heard.push(`${releases.length} ${controls.length} ${trust?.body.version ?? 0}`)
+      notifications.push(`${releases.length} ${controls.length} ${trust?.body.version ?? 0}`)
     })
     node.disk.beforeWrite = () => {
       if (node.disk.journal.length >= cut) throw new OtaError('INTERNAL', 'power cut')
     }
-    for (const one of story) {
-      const ended = await node.take(one).then(
+    for (const statement of history) {
+      const ended = await node.take(statement).then(
         () => false,
         () => true
       )
       if (ended) break
     }
-    const again = await node.restart()
-    const { releases, controls, trust } = again.authority.believed
-    const last = heard.at(-1)?.split(' ').map(Number) ?? [0, 0, 1]
+    const restarted = await node.restart()
+    const { releases, controls, trust } = restarted.authority.believed
+    const last = notifications.at(-1)?.split(' ').map(Number) ?? [0, 0, 1]
     const now = [releases.length, controls.length, trust?.body.version ?? 0]
     if (now.some((count, index) => count < last[index]!)) t.fail(`cut ${cut} lost something`)
-    await again.take(...story)
-    t.alike(again.disk.files(), whole.disk.files(), `the rest follows after cut ${cut}`)
+    await restarted.take(...history)
+    t.alike(restarted.disk.files(), whole.disk.files(), `the rest follows after cut ${cut}`)
     cuts++
   }
   t.is(cuts, writes - total)
 })
 
-test('statements are judged one at a time, in the order they came', async (t) => {
+test('statements are evaluated in arrival order', async (t) => {
   const node = await bareNode(network)
   const verdicts = await Promise.all(
-    [network.first, signed(bare, [1]), signed(bare, [2]), signed(bare, [2])].map((one) =>
-      node.authority.intake(wire(one), 'test')
+    [network.first, signed(bare, [1]), signed(bare, [2]), signed(bare, [2])].map((statement) =>
+      node.authority.intake(wire(statement), 'test')
     )
   )
   t.alike(verdicts.map(told), ['admitted', 'pending THRESHOLD_NOT_MET', 'admitted', 'known'])
@@ -116,31 +117,31 @@ test('a damaged file is set aside and asked of peers again', async (t) => {
   bytes[120]! ^= 4
   await disk.writeDurable(trusted, bytes)
   await disk.writeDurable('home/statements/trusted/.temporary', bytes)
-  const again = await bareNode(network, { disk })
-  t.is(again.authority.believed.releases.length, 0)
-  t.ok(again.events.some(({ event }) => event === 'authority.damaged'))
+  const restarted = await bareNode(network, { disk })
+  t.is(restarted.authority.believed.releases.length, 0)
+  t.ok(restarted.events.some(({ event }) => event === 'authority.damaged'))
   t.ok(disk.files().includes(`home/statements/damaged/${toName(releaseId)}`))
-  t.alike(again.authority.wants(node.authority.list()), [releaseId])
-  t.alike(again.authority.height('stable'), { epoch: 1, seq: 1 }, 'what was seen stays seen')
-  t.is(told(await again.take(signed(bare, [1, 2]))), 'admitted')
+  t.alike(restarted.authority.wants(node.authority.list()), [releaseId])
+  t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 1 }, 'what was seen stays seen')
+  t.is(told(await restarted.take(signed(bare, [1, 2]))), 'admitted')
 })
 
-test('a lost newer trust is asked for by its id; the older one is not believed', async (t) => {
+test('a lost trust is requested by id, without falling back to an older one', async (t) => {
   const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
   const node = await nodeOf(network)
   await node.take(second)
   const disk = node.disk.fork()
   await disk.remove(`home/statements/trusted/${toName(idOfStatement(second))}`)
-  const again = await bareNode(network, { disk })
-  t.is(again.authority.believed.trust, null)
-  t.alike(again.authority.wants(node.authority.list()), [idOfStatement(second)])
-  t.is(told(await again.take(signed(bare, [1, 2]))), 'refused TRUST_GAP')
-  await again.take(second)
-  t.is(again.authority.believed.trust?.body.version, 2)
-  t.is(again.authority.believed.releases.length, 1, 'what came before it was waiting')
+  const restarted = await bareNode(network, { disk })
+  t.is(restarted.authority.believed.trust, null)
+  t.alike(restarted.authority.wants(node.authority.list()), [idOfStatement(second)])
+  t.is(told(await restarted.take(signed(bare, [1, 2]))), 'refused TRUST_GAP')
+  await restarted.take(second)
+  t.is(restarted.authority.believed.trust?.body.version, 2)
+  t.is(restarted.authority.believed.releases.length, 1, 'what came before it was waiting')
 })
 
-test('what is asked for is what is missing, or held with too few signatures', async (t) => {
+test('requests missing statements and additional signatures', async (t) => {
   const node = await nodeOf(network)
   const short = signed(bare, [1])
   await node.take(short)
@@ -165,7 +166,7 @@ test('what is asked for is what is missing, or held with too few signatures', as
   t.alike(node.authority.wants([{ ...id, sigs: 9 }]), [releaseId], 'a rotation adds signatures')
 })
 
-test('what cannot count is asked for once under a trust, and again under the next', async (t) => {
+test('a refused statement is reconsidered under the next trust', async (t) => {
   const node = await nodeOf(network)
   const roles = { release: { members: [11, 12, 13], threshold: 2 } }
   const early = signed(bare, [11, 12])
@@ -178,7 +179,7 @@ test('what cannot count is asked for once under a trust, and again under the nex
   t.is(node.authority.believed.releases.length, 1)
 })
 
-test('a carrier is to blame only for what no honest one could offer', async (t) => {
+test('only input that no honest peer could send is a peer fault', async (t) => {
   const node = await nodeOf(network)
   const other = foundNetwork({ name: 'elsewhere' })
   const intake = async (bytes: Uint8Array): Promise<boolean> =>

@@ -14,26 +14,26 @@ import {
   signTrust
 } from '../tools/people.ts'
 
-// Two valid successors of one trust (S17). Roots are any two of three unless a trust says else.
+// Trust forks: two valid successors of one trust (S17). The root threshold is two of three.
 const network = foundNetwork()
 
-function trustOf(version: number, people: readonly number[], feed = 9): Trust {
-  const roles = { root: { members: people, threshold: 2 } }
+function trustOf(version: number, signers: readonly number[], feed = 9): Trust {
+  const roles = { root: { members: signers, threshold: 2 } }
   return makeTrust({ version, feeds: [idOf(feed)], roles })
 }
 
-function sign(trust: Trust, people: readonly number[]): Statement {
-  return signTrust(network.id, trust, people)
+function sign(trust: Trust, signers: readonly number[]): Statement {
+  return signTrust(network.id, trust, signers)
 }
 
-// The branches give root to different people, who both still trust person 2.
+// The branches have only root signer 2 in common.
 const left = sign(trustOf(2, [1, 2, 11]), [1, 2, 11])
 const right = sign(trustOf(2, [2, 3, 12], 8), [2, 3, 12])
 const healing = sign(trustOf(4, [2, 11, 12]), [1, 2, 3, 11, 12])
 const leftOnly = sign(trustOf(3, [1, 2, 11]), [1, 11])
 
-function under(one: Statement, seq: number): Statement {
-  const head = headUnder(2, idOfStatement(one))
+function under(statement: Statement, seq: number): Statement {
+  const head = headUnder(2, idOfStatement(statement))
   return signRelease(network.id, makeRelease(network.id, { head, seq }), [1, 2])
 }
 
@@ -50,12 +50,12 @@ function alarms({ events }: TestNode): number {
 function offers(node: TestNode, ...statements: readonly Statement[]): boolean {
   const listed = new Set(node.authority.list().map(({ id }) => toHex(id)))
   return statements.every(
-    (one) =>
-      listed.has(toHex(idOfStatement(one))) && node.authority.read(idOfStatement(one)) !== null
+    (statement) =>
+      listed.has(toHex(idOfStatement(statement))) && node.authority.read(idOfStatement(statement)) !== null
   )
 }
 
-test('S17 a fork is one alarm; both sides are kept, offered, there after a restart', async (t) => {
+test('S17 a fork raises one alarm, and both branches are stored and advertised', async (t) => {
   const node = await nodeOf(network)
   await node.take(left)
   t.is(told(await node.take(right)), 'kept TRUST_FORK')
@@ -65,17 +65,17 @@ test('S17 a fork is one alarm; both sides are kept, offered, there after a resta
   t.is(node.authority.believed.fork.length, 2)
   t.ok(equal(node.authority.believed.trust!.id, idOfStatement(left)), 'the adopted one stays')
   t.ok(offers(node, left, right))
-  const again = await node.restart()
-  t.is(again.authority.believed.fork.length, 2)
-  t.ok(equal(again.authority.believed.trust!.id, idOfStatement(left)))
-  t.ok(offers(again, left, right))
+  const restarted = await node.restart()
+  t.is(restarted.authority.believed.fork.length, 2)
+  t.ok(equal(restarted.authority.believed.trust!.id, idOfStatement(left)))
+  t.ok(offers(restarted, left, right))
   const peer = await nodeOf(network)
-  const wanted = peer.authority.wants(again.authority.list())
-  for (const id of wanted) await peer.authority.intake(again.authority.read(id)!, 'peer')
+  const wanted = peer.authority.wants(restarted.authority.list())
+  for (const id of wanted) await peer.authority.intake(restarted.authority.read(id)!, 'peer')
   t.is(peer.authority.believed.fork.length, 2, 'a peer learns of both')
 })
 
-test('S17 whoever stands on neither branch stays below both', async (t) => {
+test('S17 a new node does not advance past a fork', async (t) => {
   const node = await bareNode(network)
   await node.take(left, right, network.first)
   await node.take(left, right)
@@ -109,15 +109,15 @@ test('S17 a later trust signed by both branches heals it, restarted or not', asy
     await node.take(...order)
     t.is(versionOf(node), 4)
     t.is(node.authority.believed.fork.length, 0)
-    const again = await node.restart()
-    t.is(versionOf(again), 4)
-    t.is(again.authority.believed.fork.length, 0)
+    const restarted = await node.restart()
+    t.is(versionOf(restarted), 4)
+    t.is(restarted.authority.believed.fork.length, 0)
   }
   const forked = await nodeOf(network)
   await forked.take(left, right)
-  const again = await forked.restart()
-  t.is(told(await again.take(healing)), 'admitted', 'healed after a restart')
-  t.is(again.authority.believed.fork.length, 0)
+  const restarted = await forked.restart()
+  t.is(told(await restarted.take(healing)), 'admitted', 'healed after a restart')
+  t.is(restarted.authority.believed.fork.length, 0)
 })
 
 test('S17 a trust of one branch alone heals nothing for those on the other', async (t) => {
@@ -129,8 +129,8 @@ test('S17 a trust of one branch alone heals nothing for those on the other', asy
   t.is(onRight.authority.believed.fork.length, 0)
 })
 
-test('S17 both sides of a healed fork may be named by what was signed meanwhile', async (t) => {
-  const words = new Set<string>()
+test('S17 releases from both branches are valid after the fork is resolved', async (t) => {
+  const results = new Set<string>()
   for (const order of [
     [left, right],
     [right, left]
@@ -138,9 +138,9 @@ test('S17 both sides of a healed fork may be named by what was signed meanwhile'
     const node = await nodeOf(network)
     await node.take(...order, under(left, 1), under(right, 2), healing)
     await node.take(under(left, 1), under(right, 2))
-    words.add(node.authority.believed.releases.map(({ body }) => body.seq).join(' '))
+    results.add(node.authority.believed.releases.map(({ body }) => body.seq).join(' '))
   }
-  t.alike([...words], ['2 1'], 'whichever side a node stood on')
+  t.alike([...results], ['2 1'], 'whichever side a node stood on')
 })
 
 test('S93 a checkpoint decides a fork at its version, and is never left', async (t) => {
@@ -148,13 +148,13 @@ test('S93 a checkpoint decides a fork at its version, and is never left', async 
     checkpoint: { version: 2, id: idOfStatement(right) }
   })
   await node.take(network.first, left)
-  t.is(node.authority.believed.trust, null, 'below the checkpoint nothing is stood on')
+  t.is(node.authority.believed.trust, null, 'no trust below the checkpoint')
   await node.take(right)
   t.ok(equal(node.authority.believed.trust!.id, idOfStatement(right)))
   t.is(told(await node.take(left)), 'refused BELOW_CHECKPOINT')
   t.is(node.authority.believed.fork.length, 0)
   t.is(told(await node.take(leftOnly)), 'refused THRESHOLD_NOT_MET')
   t.is(versionOf(node), 2)
-  const again = await node.restart()
-  t.ok(equal(again.authority.believed.trust!.id, idOfStatement(right)))
+  const restarted = await node.restart()
+  t.ok(equal(restarted.authority.believed.trust!.id, idOfStatement(right)))
 })

@@ -1,3 +1,4 @@
+/** Batching of concurrently submitted statements. */
 import test from 'brittle'
 import { isOtaError, OtaError } from '../../lib/base/errors.ts'
 import { pendingPerKeyMax } from '../../lib/base/limits.ts'
@@ -16,7 +17,7 @@ import {
   wire
 } from '../tools/people.ts'
 
-// Any two of persons 1, 2, 3 release.
+// Releases need two of signers 1 to 3.
 const network = foundNetwork()
 const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
 const head = headUnder(2, idOfStatement(second))
@@ -24,10 +25,10 @@ const releases = [1, 2, 3].map((seq) =>
   signRelease(network.id, makeRelease(network.id, { head, seq }), [1, 2])
 )
 
-test('what arrives at one moment is one round, each judged after those before', async (t) => {
+test('concurrent statements are evaluated in order as one batch', async (t) => {
   const node = await bareNode(network)
-  let heard = 0
-  node.authority.onChange(() => heard++)
+  let notifications = 0
+  node.authority.onChange(() => notifications++)
   const all = [releases[2]!, network.first, releases[0]!, second, releases[1]!]
   const verdicts = await Promise.all(all.map((one) => node.authority.intake(wire(one), 'feed')))
   t.alike(verdicts.map(told), [
@@ -37,14 +38,14 @@ test('what arrives at one moment is one round, each judged after those before', 
     'admitted',
     'admitted'
   ])
-  t.is(heard, 1, 'and told once, when all of it lies on disk')
+  t.is(notifications, 1, 'listeners are notified once')
   t.is(node.authority.believed.releases.length, 3, 'what came early was waiting')
   const admitted = node.events.filter(({ event }) => event === 'authority.admitted')
   t.is(admitted.length, 5, 'one event for each')
   t.ok(admitted.every(({ facts }) => facts['from'] === 'feed'))
 })
 
-test('a disk that fails fails the whole round, and nothing of it is believed', async (t) => {
+test('a disk error fails the whole batch', async (t) => {
   const node = await nodeOf(network)
   const before = node.authority.believed
   const all = [second, ...releases]
@@ -67,7 +68,7 @@ test('a disk that fails fails the whole round, and nothing of it is believed', a
   for (const one of all) t.is(told(await node.authority.intake(wire(one), 'test')), 'admitted')
 })
 
-test('bad bytes in a round are told to their carrier alone', async (t) => {
+test('a malformed statement does not affect the rest of its batch', async (t) => {
   const node = await nodeOf(network)
   const verdicts = await Promise.all([
     node.authority.intake(Uint8Array.of(1, 2, 3), 'a'),
@@ -77,7 +78,7 @@ test('bad bytes in a round are told to their carrier alone', async (t) => {
   t.alike(verdicts.map(told), ['refused NOT_CANONICAL', 'admitted', 'known'])
 })
 
-test('S99 drafts of trusts without end are sixteen in the end, and the round ends', async (t) => {
+test('S99 draft trusts are limited to sixteen per key', async (t) => {
   const node = await nodeOf(network)
   const drafts = Array.from({ length: 60 }, (_, index) =>
     signTrust(network.id, makeTrust({ version: 2 + index, feeds: [idOf(index)] }), [1])
@@ -89,7 +90,7 @@ test('S99 drafts of trusts without end are sixteen in the end, and the round end
   t.ok(node.authority.believed.held.size <= 2 + pendingPerKeyMax)
 })
 
-test('S99 a flood of early statements pushes out its own, not those of others', async (t) => {
+test('S99 a flood of early statements evicts only those of its sender', async (t) => {
   const node = await nodeOf(network)
   const roles = { release: { members: [11, 12], threshold: 2 } }
   const next = signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2])

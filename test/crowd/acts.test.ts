@@ -1,3 +1,4 @@
+/** Properties shared by brakes, attestations and beacons in the pool. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -19,7 +20,7 @@ import {
   type TrustSpec
 } from '../tools/people.ts'
 
-// Persons 1 to 3 brake, 11 to 13 build, 21 to 23 keep beacons.
+// Roles: signers 1 to 3 brake, 11 to 13 build, 21 to 23 beacon.
 const network = foundNetwork({
   roles: { build: { members: [11, 12, 13] }, beacon: { members: [21, 22, 23] } }
 })
@@ -36,7 +37,7 @@ function product<A, B>(as: readonly A[], bs: readonly B[]): readonly (readonly [
   return as.flatMap((a) => bs.map((b) => [a, b] as const))
 }
 
-/** Everything that nine keys could say, contradictions included. */
+/** Combinations of records from the nine keys, including conflicting ones. */
 const brakes = product(product([1, 2, 3], ids), product([1, 2, 3], ['a', 'b', 'c'])).map(
   ([[by, release], [seq, note]]) => brake({ ...base, by, release, seq, note, ttlMs: seq * HOUR })
 )
@@ -59,13 +60,13 @@ const all: readonly Evidence[] = [...brakes, ...attests, ...beacons]
 const open = (options: ConstructorParameters<typeof Pool>[1] = { verify: () => true }) =>
   new Pool(believed, options)
 
-function taken(list: readonly Evidence[]): Pool {
+function poolWith(list: readonly Evidence[]): Pool {
   const pool = open()
-  for (const one of list) pool.add(one, nowMs)
+  for (const record of list) pool.add(record, nowMs)
   return pool
 }
 
-/** All answers, at several times. */
+/** Serializes the pool's query results at several times. */
 function answersOf(pool: Pool): string {
   const times = [nowMs, nowMs + 90 * MINUTE, nowMs + 2 * DAY]
   const answers = times.map((atMs) => ({
@@ -92,15 +93,15 @@ const wiresOf = (pool: Pool): readonly Bytes[] =>
 
 const some = fc.shuffledSubarray(all as Evidence[], { minLength: 1, maxLength: 90 })
 
-test('acts in any order, repeated, split and merged, give the same answers', (t) => {
+test('results are independent of order, repetition and merging', (t) => {
   fc.assert(
     fc.property(some, fc.infiniteStream(fc.nat()), (list, dice) => {
-      const straight = answersOf(taken(list))
-      const keyed = list.map((one) => ({ one, at: dice.next().value as number }))
-      const shuffled = keyed.toSorted((a, b) => a.at - b.at).map(({ one }) => one)
-      if (answersOf(taken([...shuffled, ...list.slice(0, 9)])) !== straight) return false
-      const left = taken(list.filter((_, i) => i % 2 === 0))
-      const right = taken(list.filter((_, i) => i % 2 === 1))
+      const straight = answersOf(poolWith(list))
+      const keyed = list.map((record) => ({ one: record, at: dice.next().value as number }))
+      const shuffled = keyed.toSorted((a, b) => a.at - b.at).map(({ one: record }) => record)
+      if (answersOf(poolWith([...shuffled, ...list.slice(0, 9)])) !== straight) return false
+      const left = poolWith(list.filter((_, i) => i % 2 === 0))
+      const right = poolWith(list.filter((_, i) => i % 2 === 1))
       for (const wire of wiresOf(right)) left.offer(wire, nowMs)
       return answersOf(left) === straight
     }),
@@ -109,10 +110,10 @@ test('acts in any order, repeated, split and merged, give the same answers', (t)
   t.pass('150 crowds')
 })
 
-test('acts that are kept and restored give the same answers, and are kept the same', (t) => {
+test('results are unchanged by saving and restoring', (t) => {
   fc.assert(
     fc.property(some, (list) => {
-      const before = taken(list)
+      const before = poolWith(list)
       const after = open()
       after.restore(before.kept(), nowMs)
       const twice = open()
@@ -124,8 +125,8 @@ test('acts that are kept and restored give the same answers, and are kept the sa
   t.pass('60 restarts')
 })
 
-test('what is told of acts is bounded, whatever is said', (t) => {
-  const pool = taken(all)
+test('the number of advertised records is bounded', (t) => {
+  const pool = poolWith(all)
   const count = (type: number) =>
     pool
       .sets()
@@ -137,22 +138,22 @@ test('what is told of acts is bounded, whatever is said', (t) => {
   t.ok(wiresOf(pool).length <= 18 + 18 + 3 * 4 * 2)
 })
 
-test('acts appear in the sets of their kind and are given out by id', (t) => {
+test('records are listed by type and served by id', (t) => {
   const pool = open({})
-  const said = [brakes[0]!, attests[0]!, beacons[0]!]
-  for (const one of said) t.is(pool.offer(one.wire, nowMs).answer, 'accepted')
-  for (const one of said) {
-    const { id, ref } = pool.offer(one.wire, nowMs)
+  const records = [brakes[0]!, attests[0]!, beacons[0]!]
+  for (const record of records) t.is(pool.offer(record.wire, nowMs).answer, 'accepted')
+  for (const record of records) {
+    const { id, ref } = pool.offer(record.wire, nowMs)
     const view = pool.sets().find((set) => set.ref.type === ref!.type)
     t.is(toHex(view!.members[0]!.id), toHex(id!))
     t.is(toHex(view!.kthRank), 'ffffffffffffffff', 'there are no ranks')
-    t.is(toHex(pool.get(id!)!), toHex(one.wire))
-    t.is(toHex(view!.ref.subject), toHex(one.subject.subarray(0, 8)))
+    t.is(toHex(pool.get(id!)!), toHex(record.wire))
+    t.is(toHex(view!.ref.subject), toHex(record.subject.subarray(0, 8)))
   }
 })
 
-test('a set of acts in which nothing changed is the same view', (t) => {
-  const pool = taken([brakes[0]!, attests[0]!])
+test('an unchanged set reuses its view', (t) => {
+  const pool = poolWith([brakes[0]!, attests[0]!])
   const [brake50] = pool.sets().filter(({ ref }) => ref.type === 50)
   pool.add(beacons[0]!, nowMs)
   pool.add(attests[6]!, nowMs)
@@ -177,25 +178,25 @@ test('the signature is checked last, and once', (t) => {
   const stranger = brake({ ...base, by: 50, release: ids[0]! })
   const stale = beacon({ ...base, believed, by: 21, atMs: nowMs - 3 * DAY })
   const old = attest({ ...base, by: 11, release: ids[0]!, treeDigest: idOf(1), ttlMs: MINUTE })
-  for (const one of [stranger, stale]) pool.offer(one.wire, nowMs)
+  for (const record of [stranger, stale]) pool.offer(record.wire, nowMs)
   pool.offer(old.wire, nowMs + HOUR)
-  t.is(verified, 1, 'nor does what nobody may say, or not any more')
+  t.is(verified, 1, 'nor does an unauthorized or expired record')
 })
 
-test('what is forged is rejected, kept or not', (t) => {
+test('forged records are rejected on offer and on restore', (t) => {
   const pool = open({})
-  for (const one of [brakes[0]!, attests[0]!, beacons[0]!]) {
-    t.is(pool.offer(forged(one), nowMs).answer, 'rejected')
+  for (const record of [brakes[0]!, attests[0]!, beacons[0]!]) {
+    t.is(pool.offer(forged(record), nowMs).answer, 'rejected')
   }
-  const kept = [brakes[0]!, attests[0]!, beacons[0]!].map((one) => {
-    return { wire: forged(one), receivedMs: nowMs }
+  const kept = [brakes[0]!, attests[0]!, beacons[0]!].map((record) => {
+    return { wire: forged(record), receivedMs: nowMs }
   })
   const torn = { wire: brakes[0]!.wire.subarray(0, 99), receivedMs: nowMs }
   pool.restore([...kept, torn, { wire: new Uint8Array(0), receivedMs: nowMs }], nowMs)
   t.alike(wiresOf(pool), [], 'a damaged file says nothing')
 })
 
-test('since when beacons are waited for is news to be kept, from the first look on', (t) => {
+test('the start of the wait for beacons is persisted', (t) => {
   const pool = open()
   pool.restore([], nowMs)
   const kept = pool.kept()
@@ -208,7 +209,7 @@ test('since when beacons are waited for is news to be kept, from the first look 
   t.alike(again.freshness(nowMs + HOUR), { state: 'stale', ageMs: null, sinceMs: nowMs })
 })
 
-test('acts of a release that waits for a new trust are kept, those of a draft are none', (t) => {
+test('keeps records for a release awaiting re-signing, but not for a draft', (t) => {
   const pool = open()
   pool.add(brakes[0]!, nowMs)
   const roles = { release: { members: [2, 3, 31], threshold: 3 } }
@@ -224,7 +225,7 @@ test('acts of a release that waits for a new trust are kept, those of a draft ar
   t.is(drafting.offer(early.wire, nowMs).answer, 'ignored')
 })
 
-test('what is kept is the same list until something changes', (t) => {
+test('the persisted list is reused until it changes', (t) => {
   const pool = open()
   pool.add(brakes[0]!, nowMs)
   const kept = pool.kept()

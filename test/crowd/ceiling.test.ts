@@ -1,3 +1,4 @@
+/** Eviction when the evidence pool reaches its memory limit. */
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MIB } from '../../lib/base/units.ts'
@@ -44,8 +45,8 @@ function believed(): Believed {
   return all
 }
 
-/** What a control of some stage says of a release: its enrolment, then one outcome. */
-function say(release: Bytes, node: number, seq: 0 | 1): Evidence {
+/** A control node's enrolment (seq 0) or outcome (seq 1). */
+function report(release: Bytes, node: number, seq: 0 | 1): Evidence {
   const key = hash([Uint8Array.of(7, node & 255, node >> 8)])
   const enrol = { arm: 'control', stratum: 1, dataMask: 0 } as const
   const rest = { result: 'ok', cause: 'none', tries: 0, metrics: [] } as const
@@ -57,10 +58,10 @@ function say(release: Bytes, node: number, seq: 0 | 1): Evidence {
   return sealEvidence(encodeEvidence(network.id, key, nowMs / 1_000, draft), alloc(64))
 }
 
-/** Says them all; the numbers of those that were taken in. */
+/** Adds `count` reports and returns the node numbers of those accepted. */
 function flood(pool: Pool, release: Bytes, count: number, seq: 0 | 1 = 0): readonly number[] {
   const nodes = Array.from({ length: count }, (_, node) => node)
-  return nodes.filter((node) => pool.add(say(release, node, seq), nowMs).answer === 'accepted')
+  return nodes.filter((node) => pool.add(report(release, node, seq), nowMs).answer === 'accepted')
 }
 
 const enrolled = (pool: Pool, release: Bytes): number => pool.fold(toHex(release)).controlsEnrolled
@@ -68,26 +69,26 @@ const enrolled = (pool: Pool, release: Bytes): number => pool.fold(toHex(release
 /** Some two thousand reports fit. */
 const options = { verify: () => true, seatOf: () => seat, channel: 'stable', bytesMax: 2 * MIB }
 
-test('S114 all evidence has one bound: what is over goes first, the live rollout stays', (t) => {
+test('S114 a full pool evicts finished rollouts and keeps the active one', (t) => {
   const pool = new Pool(believed(), options)
   const [gone = 0] = flood(pool, older, 2_000)
   t.ok(flood(pool, foreign, 2_000).length > 800)
   const live = flood(pool, newer, 2_000).length
   t.is(enrolled(pool, newer), live, 'nothing is lost of the rollout that goes on')
   t.is(enrolled(pool, older), 0, 'the one before it is over')
-  t.is(pool.add(say(older, gone, 0), nowMs).answer, 'ignored', 'and does not come back')
+  t.is(pool.add(report(older, gone, 0), nowMs).answer, 'ignored', 'and does not come back')
   flood(pool, newer, 9_000)
-  t.is(enrolled(pool, foreign), 0, 'then went what only passed here')
+  t.is(enrolled(pool, foreign), 0, 'other channels are evicted next')
   const full = enrolled(pool, newer)
   t.ok(full >= live && full < 2_600, `${full} are held, and no more are taken in`)
   t.is(flood(pool, newer, 9_000).length, 0)
 })
 
-test('in a full pool the words that later ones replaced go first', (t) => {
+test('a full pool evicts superseded reports first', (t) => {
   const pool = new Pool(believed(), { ...options, bytesMax: 1.4 * MIB })
   const [node = 0, ...others] = flood(pool, newer, 2_500)
   flood(pool, newer, 2_500, 1)
-  t.is(enrolled(pool, newer), others.length + 1, 'everybody who spoke still counts')
-  t.is(pool.add(say(newer, node, 0), nowMs).answer, 'ignored', 'the enrolment is not held any more')
-  t.is(pool.add(say(newer, node, 1), nowMs).answer, 'duplicate', 'the outcome is')
+  t.is(enrolled(pool, newer), others.length + 1, 'every reporter still counts')
+  t.is(pool.add(report(newer, node, 0), nowMs).answer, 'ignored', 'the enrolment is not held any more')
+  t.is(pool.add(report(newer, node, 1), nowMs).answer, 'duplicate', 'the outcome is')
 })

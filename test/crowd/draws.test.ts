@@ -1,3 +1,4 @@
+/** Test vectors for stage, reporter and census draws and for operator caps. */
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { seedOf, draw64 } from '../../lib/trust/draw.ts'
@@ -33,8 +34,8 @@ const hex = (value: bigint) => value.toString(16).padStart(16, '0')
 const smallest = <T extends { readonly r: bigint }>(list: readonly T[]) =>
   list.toSorted((a, b) => (a.r < b.r ? -1 : 1))
 
-/** Failures that count in each arm when five equal labels saw these. */
-const kept = (
+/** Failures counted per arm after capping five equally sized operators. */
+const cappedFailures = (
   treated: readonly number[],
   controls: readonly number[],
   sizes: readonly number[]
@@ -111,11 +112,11 @@ test('200 000 nodes fall into the published stages, reporters and verdict line',
   t.alike([controls[599]?.i, hex(controls[599]?.r ?? 0n)], [150798, '00cd84cc5cacb772'])
   const xor = [...treated, ...controls].reduce((all, { r }) => all ^ r, 0n)
   t.is(hex(xor), '003efee49659c9e7')
-  const speak = (arm: 'treated' | 'control', k: number) => {
+  const countSenders = (arm: 'treated' | 'control', k: number) => {
     const line = senderLine(k, arms[arm].length, 1_000_000)
     return arms[arm].filter(({ r }) => r < line).length
   }
-  t.alike([speak('treated', 200), speak('control', 600)], [256, 756])
+  t.alike([countSenders('treated', 200), countSenders('control', 600)], [256, 756])
   const drawn = smallest(voters)
   t.alike(
     drawn.slice(0, 3).map(({ i }) => i),
@@ -139,12 +140,12 @@ test('the census draws its published tickets and sizes', (t) => {
 })
 
 test('an operator counts for 1 % of an arm, unless the typical one sees the failures too', (t) => {
-  t.alike(kept([12, 1, 0, 1, 0], [3, 2, 1, 0, 0], [200, 600]), [4, 6])
-  t.alike(kept([40, 40, 39, 40, 40], [3, 2, 1, 0, 0], [200, 600]), [199, 6])
-  t.alike(kept([9, 1, 0, 1, 0], [20, 2, 1, 0, 0], [50, 600]), [3, 15])
+  t.alike(cappedFailures([12, 1, 0, 1, 0], [3, 2, 1, 0, 0], [200, 600]), [4, 6])
+  t.alike(cappedFailures([40, 40, 39, 40, 40], [3, 2, 1, 0, 0], [200, 600]), [199, 6])
+  t.alike(cappedFailures([9, 1, 0, 1, 0], [20, 2, 1, 0, 0], [50, 600]), [3, 15])
 })
 
-test('S59 places are even: χ² over a hundred thousand nodes', (t) => {
+test('S59 positions are uniform over 100,000 nodes', (t) => {
   const buckets = Array.from({ length: 20 }, () => 0)
   for (let i = 0; i < 100_000; i++) {
     const at = Number(placeOf(none, nodeKey(i)) >> 32n) % 20

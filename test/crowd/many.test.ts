@@ -16,7 +16,7 @@ const keys = Array.from({ length: 500 }, (_, i) => hash([Uint8Array.of(i, i >> 8
 const seed = hash([Uint8Array.of(1)])
 const lottery = { seed, resume: 2 }
 
-test('what is drawn for very many nodes is what each draws for itself', (t) => {
+test('batched draws match individual draws', (t) => {
   t.alike(
     keys.map(placesOf(seed)),
     keys.map((key) => placeOf(seed, key))

@@ -1,5 +1,5 @@
-// A fleet with more slots than a node can hold: everybody knows the same part of them, and whoever
-// speaks brings the proof of his own along.
+// When a fleet has more slots than a node can store, all nodes keep the same subset and other
+// reporters send their membership with their evidence.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
@@ -25,21 +25,21 @@ const commonOf = (pool: Pool): readonly string[] =>
     .map(({ id }) => toHex(id))
     .toSorted()
 
-/** What a node says of itself in the census of this hour. */
+/** The census record of node `n` for the current hour. */
 function census(n: number): Bytes {
-  const said = { running: new Uint8Array(8), protoLow: 1, protoHigh: 2, eraBits: 0 }
+  const fields = { running: new Uint8Array(8), protoLow: 1, protoHigh: 2, eraBits: 0 }
   const draft = {
     subject: network.id.slice(0, 16),
     stage: 0,
     interval: censusInterval(nowMs),
     seq: 0,
     ttlS: 10_800,
-    body: { tag: 'census', census: { ...said, migratable: true, platform: 1, flags: 0 } } as const
+    body: { tag: 'census', census: { ...fields, migratable: true, platform: 1, flags: 0 } } as const
   }
   return signEvidence(network.id, nodePair(n), draft, Math.floor(nowMs / 1_000)).wire
 }
 
-test('a small fleet is known whole, and nobody needs a proof beside what is said', (t) => {
+test('a small fleet needs no attached membership proofs', (t) => {
   const pool = new Pool(believed, { places })
   const answers = slots.slice(0, 5).map((slot) => pool.offer(slot, nowMs))
   t.ok(answers.every(({ answer, spread }) => answer === 'accepted' && spread === 'eager'))
@@ -47,7 +47,7 @@ test('a small fleet is known whole, and nobody needs a proof beside what is said
   t.is(pool.vouch(census(3)), null)
 })
 
-test('of a large one all nodes know the same slots, in whatever order they heard of them', (t) => {
+test('nodes of a large fleet keep the same slots regardless of arrival order', (t) => {
   const [one, two] = [new Pool(believed, { places }), new Pool(believed, { places })]
   for (const slot of slots) one.offer(slot, nowMs)
   for (const slot of slots.toReversed()) two.offer(slot, nowMs)
@@ -55,19 +55,19 @@ test('of a large one all nodes know the same slots, in whatever order they heard
   t.alike(commonOf(one), commonOf(two))
   const again = new Pool(believed, { places })
   const news = slots.map((slot) => again.offer(slot, nowMs).spread)
-  t.ok(news.filter((spread) => spread === 'none').length > 20, 'most are passed on by nobody')
+  t.ok(news.filter((spread) => spread === 'none').length > 20, 'most are not forwarded')
 })
 
-test('who speaks brings the proof of its slot, and keeps its seat while others pass', (t) => {
+test('memberships of reporters are attached and survive eviction', (t) => {
   const author = new Pool(believed, { places, own: keyOf(0) })
   const reader = new Pool(believed, { places, own: keyOf(39) })
   reader.offer(slots[39]!, nowMs)
-  const speakers = [1, 2, 3, 4, 5, 6, 7, 8]
+  const reporters = [1, 2, 3, 4, 5, 6, 7, 8]
   for (const n of numbers.slice(9, 20)) author.offer(slots[n]!, nowMs)
-  for (const n of speakers) {
+  for (const n of reporters) {
     author.offer(slots[n]!, nowMs)
     const slot = author.vouch(census(n))
-    // One that everybody knows came by itself.
+    // Common slots are gossiped separately.
     reader.offer(slot ?? slots[n]!, nowMs)
     t.is(reader.offer(census(n), nowMs).answer, 'accepted')
   }
@@ -75,10 +75,10 @@ test('who speaks brings the proof of its slot, and keeps its seat while others p
   const seats = (some: readonly number[]): readonly (PoolSeat | null)[] =>
     some.map((n) => reader.seatOf(keyOf(n)))
   t.ok(
-    seats(speakers).every((seat) => seat !== null),
-    'what they said stays readable'
+    seats(reporters).every((seat) => seat !== null),
+    'reporters are kept'
   )
-  t.ok(reader.seatOf(keyOf(39)) !== null, 'and so does what this node says')
+  t.ok(reader.seatOf(keyOf(39)) !== null, 'the local node is kept')
   t.ok(seats(numbers).includes(null), 'of the others some had to go')
-  t.is(reader.members(nowMs).length, speakers.length)
+  t.is(reader.members(nowMs).length, reporters.length)
 })

@@ -1,3 +1,4 @@
+/** Admission and aggregation of rollout reports. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -33,7 +34,7 @@ import {
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR
 
-/** What is believed with one release of this policy. */
+/** A trust state with one release that uses `policy`. */
 function believing(policy: Policy): { believed: Believed; release: Bytes } {
   const head = headUnder(1, network.id, testNowMs)
   const statement = signRelease(network.id, makeRelease(network.id, { head, policy }))
@@ -52,7 +53,7 @@ const keys = Array.from({ length: 400 }, (_, i) => hash([Uint8Array.of(9, i & 25
 const armIn = (key: Bytes, stage: number) =>
   armOf(rollout.bands, stage, { u: placeOf(rollout.lottery.seed, key), who: 0, lag: 0 })
 
-interface Say {
+interface ReportSpec {
   readonly key: Bytes
   readonly stage: number
   /** −1 enrols, else the checkpoint. */
@@ -64,29 +65,29 @@ interface Say {
   readonly arm?: 'treated' | 'control'
 }
 
-function say(it: Say): Evidence {
-  const arm = it.arm ?? armIn(it.key, it.stage) ?? 'control'
-  const base = { arm, stratum: it.stratum ?? 1, dataMask: it.mask ?? 0 }
-  const seq = it.checkpoint + 1
+function makeReport(spec: ReportSpec): Evidence {
+  const arm = spec.arm ?? armIn(spec.key, spec.stage) ?? 'control'
+  const base = { arm, stratum: spec.stratum ?? 1, dataMask: spec.mask ?? 0 }
+  const seq = spec.checkpoint + 1
   const outcome = {
     ...base,
-    result: it.fails ? ('fail' as const) : ('ok' as const),
-    cause: it.fails ? ('health' as const) : ('none' as const),
-    tries: it.fails ? 1 : 0,
+    result: spec.fails ? ('fail' as const) : ('ok' as const),
+    cause: spec.fails ? ('health' as const) : ('none' as const),
+    tries: spec.fails ? 1 : 0,
     metrics: []
   }
   const body =
     seq === 0 ? { tag: 'enrol' as const, enrol: base } : { tag: 'outcome' as const, outcome }
-  const draft = { subject: release.slice(0, 16), stage: it.stage, interval: 0, seq, ttlS: 0, body }
-  const bare = encodeEvidence(network.id, it.key, it.tsS ?? Math.floor(nowMs / 1_000), draft)
+  const draft = { subject: release.slice(0, 16), stage: spec.stage, interval: 0, seq, ttlS: 0, body }
+  const bare = encodeEvidence(network.id, spec.key, spec.tsS ?? Math.floor(nowMs / 1_000), draft)
   return sealEvidence(bare, alloc(64))
 }
 
 const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0 }
 const open = () => new Pool(believed, { verify: () => true, seatOf: () => seat })
 
-/** The sums and the bits that follow from a pool. */
-function bitsOf(pool: Pool): string {
+/** Serializes the aggregate and its gate statistic. */
+function summarize(pool: Pool): string {
   const fold = pool.fold(hex)
   const { blocks, x, n, failed, done, controlsEnrolled, stages } = fold
   const { crashLg } = judge(fold, rollout)
@@ -121,13 +122,13 @@ const reports = fc.array(
   { minLength: 1, maxLength: 120 }
 )
 
-test('any order, repetition and split-and-merge of records gives the same bits', (t) => {
+test('the aggregate is independent of order, repetition and merging', (t) => {
   fc.assert(
     fc.property(reports, fc.integer(), (list, seed) => {
       const all = list
         .filter(({ node, stage }) => armIn(keys[node]!, stage) !== null)
-        .map(({ node, late, ...it }) =>
-          say({ key: keys[node]!, ...it, tsS: Math.floor(nowMs / 1_000) - late })
+        .map(({ node, late, ...setup }) =>
+          makeReport({ key: keys[node]!, ...setup, tsS: Math.floor(nowMs / 1_000) - late })
         )
       const straight = open()
       for (const one of all) straight.add(one, nowMs)
@@ -141,9 +142,9 @@ test('any order, repetition and split-and-merge of records gives the same bits',
         for (const { wire } of view.members) left.add(ids.get(toHex(wire))!, nowMs)
       }
       return (
-        bitsOf(straight) === bitsOf(shuffled) &&
+        summarize(straight) === summarize(shuffled) &&
         idsOf(straight) === idsOf(shuffled) &&
-        bitsOf(left) === bitsOf(straight)
+        summarize(left) === summarize(straight)
       )
     }),
     { numRuns: 150 }
@@ -151,14 +152,14 @@ test('any order, repetition and split-and-merge of records gives the same bits',
   t.pass('150 fleets')
 })
 
-test('equivocation leaves x and n of every block, and its proof is kept and forwarded', (t) => {
+test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   const pool = open()
   const treated = keys.filter((key) => armIn(key, 1) === 'treated')
-  for (const key of treated) pool.add(say({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
+  for (const key of treated) pool.add(makeReport({ key, stage: 1, checkpoint: 0, fails: true }), nowMs)
   const before = pool.fold(hex)
   t.alike([before.failed, before.n], [treated.length, treated.length])
   const [liar] = treated
-  const other = say({ key: liar!, stage: 1, checkpoint: 0, fails: true, mask: 1 })
+  const other = makeReport({ key: liar!, stage: 1, checkpoint: 0, fails: true, mask: 1 })
   t.is(pool.add(other, nowMs).answer, 'accepted', 'the second statement is news: it is the proof')
   const after = pool.fold(hex)
   t.alike([after.failed, after.n], [treated.length - 1, treated.length - 1])
@@ -169,8 +170,8 @@ test('equivocation leaves x and n of every block, and its proof is kept and forw
 
 test('an ok above a failure is a contradiction, in either order of arrival', (t) => {
   const key = keys.find((one) => armIn(one, 1) === 'treated')!
-  const fail = say({ key, stage: 1, checkpoint: 0, fails: true })
-  const ok = say({ key, stage: 1, checkpoint: 2 })
+  const fail = makeReport({ key, stage: 1, checkpoint: 0, fails: true })
+  const ok = makeReport({ key, stage: 1, checkpoint: 2 })
   for (const order of [
     [fail, ok],
     [ok, fail]
@@ -182,47 +183,47 @@ test('an ok above a failure is a contradiction, in either order of arrival', (t)
   }
 })
 
-test('contradicting oneself as a control of one stage leaves the treated block of another', (t) => {
+test('equivocation in one stage excludes the node from other stages', (t) => {
   const pool = open()
   const key = keys.find((one) => armIn(one, 1) === 'control' && armIn(one, 2) === 'treated')!
-  pool.add(say({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
+  pool.add(makeReport({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
   t.is(pool.fold(hex).n, 1)
-  pool.add(say({ key, stage: 1, checkpoint: -1 }), nowMs)
-  pool.add(say({ key, stage: 1, checkpoint: -1, mask: 1 }), nowMs)
+  pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs)
+  pool.add(makeReport({ key, stage: 1, checkpoint: -1, mask: 1 }), nowMs)
   t.is(pool.fold(hex).n, 0)
 })
 
 test('a set keeps the k smallest ranks and ignores the rest before verifying', (t) => {
   const tight = compilePlan('standard', { nodes: 3_000 })
   const stages = tight.plan.stages.map((stage) => ({ ...stage, kC: 25, qC: 5 }))
-  const it = believing({ ...tight, plan: { ...tight.plan, stages } })
+  const setup = believing({ ...tight, plan: { ...tight.plan, stages } })
   let verified = 0
-  const pool = new Pool(it.believed, { verify: () => ++verified > 0, seatOf: () => seat })
+  const pool = new Pool(setup.believed, { verify: () => ++verified > 0, seatOf: () => seat })
   const controls = keys.filter((key) => armIn(key, 1) === 'control')
-  const said = controls.map((key) => {
-    const draft = say({ key, stage: 1, checkpoint: -1 })
+  const records = controls.map((key) => {
+    const draft = makeReport({ key, stage: 1, checkpoint: -1 })
     const bare = encodeEvidence(network.id, key, draft.tsS, {
       ...draft,
-      subject: it.release.slice(0, 16)
+      subject: setup.release.slice(0, 16)
     })
     return sealEvidence(bare, alloc(64))
   })
-  const answers = said.map((one) => pool.add(one, nowMs).answer)
+  const answers = records.map((one) => pool.add(one, nowMs).answer)
   t.ok(answers.includes('ignored'))
-  const fold = pool.fold(toHex(it.release))
+  const fold = pool.fold(toHex(setup.release))
   t.ok(fold.controlsEnrolled <= 50, 'the k that were signed, and as many called up')
   t.is(verified, answers.filter((answer) => answer === 'accepted').length)
   const [view] = pool.sets()
   t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set says where it ends')
 })
 
-test('what cannot be read or is not signed is rejected, another release ignored', (t) => {
+test('rejects malformed or unsigned reports and ignores unknown releases', (t) => {
   const pool = new Pool(believed, { seatOf: () => seat })
   const key = keys.find((one) => armIn(one, 1) === 'treated')!
-  const unsigned = say({ key, stage: 1, checkpoint: -1 })
+  const unsigned = makeReport({ key, stage: 1, checkpoint: -1 })
   t.is(pool.offer(unsigned.wire, nowMs).answer, 'rejected', 'a signature of zeros')
   t.is(pool.offer(unsigned.wire.slice(0, 50), nowMs).answer, 'rejected', 'cut off')
-  const ahead = say({ key, stage: 1, checkpoint: -1, tsS: Math.floor(nowMs / 1_000) + 400 })
+  const ahead = makeReport({ key, stage: 1, checkpoint: -1, tsS: Math.floor(nowMs / 1_000) + 400 })
   t.is(pool.offer(ahead.wire, nowMs).answer, 'ignored', 'dated ahead of the clock')
   const bare = encodeEvidence(network.id, key, unsigned.tsS, {
     ...unsigned,
@@ -235,14 +236,14 @@ test('what cannot be read or is not signed is rejected, another release ignored'
 
 test('S60 only keys with a slot report; a report before its membership waits for it', (t) => {
   const policy = compilePlan('small', { nodes: 20 })
-  const it = believing(policy)
-  const pool = new Pool(it.believed)
+  const setup = believing(policy)
+  const pool = new Pool(setup.believed)
   const pair = nodePair(1)
   const report = signEvidence(
     network.id,
     pair,
     {
-      subject: it.release.slice(0, 16),
+      subject: setup.release.slice(0, 16),
       stage: 1,
       interval: 0,
       seq: 0,
@@ -252,25 +253,25 @@ test('S60 only keys with a slot report; a report before its membership waits for
     Math.floor(nowMs / 1_000)
   )
   t.is(pool.offer(report.wire, nowMs).answer, 'ignored', 'ten thousand such keys change nothing')
-  t.is(pool.fold(toHex(it.release)).n, 0)
+  t.is(pool.fold(toHex(setup.release)).n, 0)
   const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
   t.is(pool.offer(membership.wire, nowMs).answer, 'accepted')
-  t.is(pool.fold(toHex(it.release)).n, 1)
+  t.is(pool.fold(toHex(setup.release)).n, 1)
   const twin = makeMembership({ network: network.id, slot: 3, node: 2 })
   t.is(pool.offer(twin.wire, nowMs).answer, 'accepted', 'the clash is news: it is the proof')
-  t.is(pool.fold(toHex(it.release)).n, 0, 'two keys in one slot are absent')
+  t.is(pool.fold(toHex(setup.release)).n, 0, 'two keys in one slot are absent')
   t.is(pool.doubledSlots(), 1)
 })
 
-test('a revoked slot leaves the evidence', (t) => {
-  const it = believing(compilePlan('small', { nodes: 20 }))
-  const pool = new Pool(it.believed)
+test('a revoked slot is removed from the pool', (t) => {
+  const setup = believing(compilePlan('small', { nodes: 20 }))
+  const pool = new Pool(setup.believed)
   const pair = nodePair(1)
   const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
   pool.offer(membership.wire, nowMs)
   t.not(pool.seatOf(pair.key), null)
   const revoke = signRevoke(network.id, makeRevoke(network.id, membership.invite.invite))
-  const verdict = admit(it.believed, revoke, nowMs)
+  const verdict = admit(setup.believed, revoke, nowMs)
   if (verdict.tag === 'admitted') pool.setContext({ believed: verdict.believed })
   t.is(pool.seatOf(pair.key), null)
 })
@@ -281,7 +282,7 @@ test('only keys older than the release report, but for small plans and young net
   t.is(answer(compilePlan('small', { nodes: 20 }), testNowMs), 'accepted', 'waived in small')
 })
 
-test('a planted asymmetric exclusion is caught: hiding failed controls shows', (t) => {
+test('hiding failed controls changes the statistic and lowers coverage', (t) => {
   const both = open()
   const planted = open()
   for (const key of keys) {
@@ -289,9 +290,9 @@ test('a planted asymmetric exclusion is caught: hiding failed controls shows', (
       const arm = armIn(key, stage)
       if (arm === null) continue
       const fails = bad(key)
-      const report = say({ key, stage, checkpoint: 0, fails })
+      const report = makeReport({ key, stage, checkpoint: 0, fails })
       both.add(report, nowMs)
-      // whoever hides failing controls makes treated ones look worse: the evidence moves
+      // Hiding failed controls makes the treated arm look worse.
       if (!(arm === 'control' && fails)) planted.add(report, nowMs)
     }
   }
@@ -307,8 +308,8 @@ test('a planted asymmetric exclusion is caught: hiding failed controls shows', (
 
 /** The answer to an enrolment in stage 1 under a certificate of this date. */
 const answer = (policy: Policy, issuedMs: number) => {
-  const it = believing(policy)
-  const pool = new Pool(it.believed, {
+  const setup = believing(policy)
+  const pool = new Pool(setup.believed, {
     verify: () => true,
     seatOf: () => ({ ...seat, issuedMs })
   })
@@ -316,7 +317,7 @@ const answer = (policy: Policy, issuedMs: number) => {
   const key = keys.find((one) => small || armIn(one, 1) === 'treated')!
   const enrol = { arm: 'treated' as const, stratum: 1, dataMask: 0 }
   const draft = {
-    subject: it.release.slice(0, 16),
+    subject: setup.release.slice(0, 16),
     stage: 1,
     interval: 0,
     seq: 0,
@@ -324,8 +325,8 @@ const answer = (policy: Policy, issuedMs: number) => {
     body: { tag: 'enrol' as const, enrol }
   }
   const bare = encodeEvidence(network.id, key, Math.floor(nowMs / 1_000), draft)
-  const arm = armOf(rolloutsOf(it.believed).get(toHex(it.release))!.bands, 1, {
-    u: placeOf(rolloutsOf(it.believed).get(toHex(it.release))!.lottery.seed, key),
+  const arm = armOf(rolloutsOf(setup.believed).get(toHex(setup.release))!.bands, 1, {
+    u: placeOf(rolloutsOf(setup.believed).get(toHex(setup.release))!.lottery.seed, key),
     who: 0,
     lag: 0
   })
@@ -345,15 +346,15 @@ function shuffle<T>(list: readonly T[], seed: number): readonly T[] {
     .map(({ value }) => value)
 }
 
-test('S91 what was heard of a release stays while a new trust waits for its signatures', (t) => {
+test('S91 evidence is kept while a release awaits signatures under a new trust', (t) => {
   const pool = open()
   const key = keys.find((one) => armIn(one, 1) === 'treated')!
-  t.is(pool.add(say({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
+  t.is(pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
   const before = pool.fold(hex)
-  // The trust is here, the signatures of its keys are not yet: the release is held, and no more.
+  // After a rotation the release is stored but not admitted.
   pool.setContext({ believed: { ...believed, releases: [] } })
   pool.setContext({ believed: { ...believed } })
   t.alike(pool.fold(hex), before)
   pool.setContext({ believed: { ...believed, releases: [], held: new Map() } })
-  t.is(pool.rollout(hex), null, 'who is held no more is forgotten')
+  t.is(pool.rollout(hex), null, 'evidence is dropped with its release')
 })

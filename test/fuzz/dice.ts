@@ -1,10 +1,7 @@
 import { alloc, copy, fromText, type Bytes } from '../../lib/base/bytes.ts'
 import { hash } from '../../lib/trust/hash.ts'
 
-/**
- * The dice of one run. They come from the seed and the number of the run alone, so that any run can
- * be thrown again by itself, and the same seed is the same day everywhere (sfc32).
- */
+/** Deterministic generator (sfc32), seeded per run so that any run can be replayed alone. */
 export class Dice {
   #a: number
   #b: number
@@ -24,13 +21,13 @@ export class Dice {
     return limit <= 1 ? 0 : this.#next() % limit
   }
 
-  /** True in `part` of `whole` throws. */
+  /** True with probability `part / whole`. */
   chance(part: number, whole: number): boolean {
     return this.below(whole) < part
   }
 
   pick<T>(list: readonly T[]): T {
-    // Cast: callers hand in lists that are not empty.
+    // Callers pass non-empty lists.
     return list[this.below(list.length)] as T
   }
 

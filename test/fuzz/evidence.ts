@@ -23,7 +23,7 @@ import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
 import { network, samples, scenes } from './scenes.ts'
 
-/** What nodes, builders, brakes and beacons say, handed to the pool as a peer would. */
+/** Fuzzes the evidence pool with mutated reports, attestations, brakes and beacons. */
 export const evidence: Target = { name: 'evidence', weight: 10, sanity, run }
 
 const scene = scenes.find(({ name }) => name === 'trust 1 and its life')!
@@ -32,7 +32,7 @@ const release = samples.find(({ name }) => name === 'release 2')!.statement
 const releaseId = idOfStatement(release)
 const rollout = rolloutsOf(scene.believed).get(toHex(releaseId))!
 
-/** Nodes with a slot: one that is treated first, one beside it, one more. */
+/** Enrolled nodes: one treated, one control and one other. */
 const nodes: readonly number[] = [reporter('treated'), reporter('control'), 3_999]
 const memberships = nodes.map((node, slot) => makeMembership({ network: network.id, slot, node }))
 
@@ -41,10 +41,10 @@ function reporter(arm: 'treated' | 'control'): number {
     const u = placeOf(rollout.lottery.seed, nodePair(node).key)
     if (armOf(rollout.bands, 1, { u, who: 0, lag: 0 }) === arm) return node
   }
-  throw new Error(`the fuzz is blind: no node is drawn as ${arm}`)
+  throw new Error(`invalid fuzz setup: no node is drawn as ${arm}`)
 }
 
-interface Said {
+interface EvidenceSample {
   readonly draft: EvidenceDraft
   readonly pair: KeyPair
 }
@@ -75,7 +75,7 @@ const attest = { treeDigest: alloc(32).fill(4), recipe: alloc(32), environment: 
 const beacon = { trustVersion: 1, trustId: network.id, digest: alloc(32).fill(9) }
 const about = { subject: network.id.slice(0, 16), stage: 0, interval: censusInterval(nowMs) }
 
-const said: readonly Said[] = [
+const corpus: readonly EvidenceSample[] = [
   { pair: nodePair(nodes[0]!), draft: draft({ tag: 'enrol', enrol }) },
   { pair: nodePair(nodes[0]!), draft: draft({ tag: 'outcome', outcome }, { seq: 1 }) },
   {
@@ -104,12 +104,12 @@ const said: readonly Said[] = [
 
 const nowS = Math.floor(nowMs / 1_000)
 
-function sealed({ draft: what, pair }: Said, hand: KeyPair = pair, tsS = nowS): Bytes {
-  const unsigned = encodeEvidence(network.id, pair.key, tsS, what)
-  return sealEvidence(unsigned, sign(unsigned.canonical, hand)).wire
+function sealed({ draft: fields, pair }: EvidenceSample, signingPair: KeyPair = pair, tsS = nowS): Bytes {
+  const unsigned = encodeEvidence(network.id, pair.key, tsS, fields)
+  return sealEvidence(unsigned, sign(unsigned.canonical, signingPair)).wire
 }
 
-const good = said.map((one) => sealed(one))
+const good = corpus.map((one) => sealed(one))
 
 /** A pool with the three members in it; each run has its own. */
 function poolNow(): Pool {
@@ -121,7 +121,7 @@ function poolNow(): Pool {
 function sanity(): void {
   const pool = poolNow()
   for (const [i, wire] of good.entries()) {
-    const { tag } = said[i]!.draft.body
+    const { tag } = corpus[i]!.draft.body
     const { answer } = pool.offer(wire, nowMs)
     // Votes are collected by no version yet, and verdicts need a voter who was drawn.
     const isCollected = tag !== 'vote' && tag !== 'verdict'
@@ -130,15 +130,15 @@ function sanity(): void {
 }
 
 async function run(dice: Dice, offered: Offered): Promise<Outcome> {
-  const at = dice.below(said.length)
+  const at = dice.below(corpus.length)
   const bytes = mutated(dice, at)
-  offered.what = said[at]!.draft.body.tag
+  offered.what = corpus[at]!.draft.body.tag
   offered.bytes = bytes
   const pool = poolNow()
   const { answer } = pool.offer(bytes, nowMs)
   const isTaken = answer === 'accepted' || answer === 'duplicate'
-  const fault = isTaken ? unlawful(bytes) : null
-  // The pool answers a word; the code, where bytes are to blame, is the reader's.
+  const fault = isTaken ? findViolation(bytes) : null
+  // The pool returns no error code, so get it from the decoder.
   const read = await attempt(
     () => decodeEvidence(bytes, network.id),
     () => null
@@ -146,20 +146,20 @@ async function run(dice: Dice, offered: Offered): Promise<Outcome> {
   return { codes: read.codes, taken: isTaken, fault }
 }
 
-/** The signer's own signature over these very bytes, and a signer who has a say. */
-function unlawful(wire: Bytes): string | null {
-  if (wire[0] === 0x75) return null // A membership; `members` throws at those.
+/** Returns a violation unless an authorized key signed exactly these bytes. */
+function findViolation(wire: Bytes): string | null {
+  if (wire[0] === 0x75) return null // Memberships have their own target.
   const signer = wire.slice(10, 42)
   const type = wire[1] ?? 0
   const head = [fromText('upswell/evidence/1'), network.id, Uint8Array.of(type), signer]
   const canonical = concat([...head, wire.subarray(42, wire.byteLength - 64)])
   const signature = wire.slice(-64)
-  if (!sodium.crypto_sign_verify_detached(signature, canonical, signer)) return 'nobody signed it'
-  const speakers = speakersOf(type).map(toHex)
-  return speakers.includes(toHex(signer)) ? null : 'its signer has no say'
+  if (!sodium.crypto_sign_verify_detached(signature, canonical, signer)) return 'invalid signature'
+  const authorized = authorizedKeys(type).map(toHex)
+  return authorized.includes(toHex(signer)) ? null : 'unauthorized signer'
 }
 
-function speakersOf(type: number): readonly Bytes[] {
+function authorizedKeys(type: number): readonly Bytes[] {
   const people: ReadonlyMap<number, readonly number[]> = new Map([
     [EVIDENCE.brake, [1, 2, 3]],
     [EVIDENCE.beacon, [21, 22]],
@@ -178,18 +178,18 @@ function mutated(dice: Dice, at: number): Bytes {
     case 2:
       return splice(good[at]!, dice.pick(good), dice)
     default:
-      return resealed(dice, said[at]!)
+      return resealed(dice, corpus[at]!)
   }
 }
 
-/** Fields or dates changed, signed again by its signer, by another one, or by nobody. */
-function resealed(dice: Dice, one: Said): Bytes {
-  const hands = [one.pair, one.pair, nodePair(1), person(9)]
+/** Mutates fields or dates and re-signs, sometimes with the wrong key. */
+function resealed(dice: Dice, one: EvidenceSample): Bytes {
+  const signingPairs = [one.pair, one.pair, nodePair(1), person(9)]
   const signers = [one.pair, one.pair, nodePair(nodes[1]!), nodePair(77), person(1)]
   const times = [nowS, nowS, nowS + 299, nowS + 301, 0, nowS + 10 * 365 * 86_400, 2 ** 53 - 1]
   const pair = dice.pick(signers)
-  const hand = dice.chance(1, 3) ? dice.pick(hands) : pair
+  const signingPair = dice.chance(1, 3) ? dice.pick(signingPairs) : pair
   const other = mutateValue(one.draft, dice)
-  const bytes = written(() => sealed({ draft: other, pair }, hand, dice.pick(times)))
-  return bytes ?? mutateBytes(sealed({ ...one, pair }, hand), dice)
+  const bytes = written(() => sealed({ draft: other, pair }, signingPair, dice.pick(times)))
+  return bytes ?? mutateBytes(sealed({ ...one, pair }, signingPair), dice)
 }

@@ -1,3 +1,4 @@
+/** Fuzz targets for `ota.json`, policies and manifests. */
 import { readFileSync } from 'node:fs'
 import { equal, fromText, toText, type Bytes } from '../../lib/base/bytes.ts'
 import { decodeManifest, encodeManifest, type TreeEntry } from '../../lib/artifact/manifest.ts'
@@ -18,14 +19,14 @@ import { attempt, demand, type Offered, type Outcome, type Target } from './outc
 
 /** `ota.json` of a release. */
 export const otaJsons: Target = { name: 'ota.json', weight: 5, sanity: sanityOfOta, run: runOta }
-/** Plans: the file a person writes, and its bytes in a release. */
+/** Policies, as JSON files and in binary form. */
 export const policies: Target = {
   name: 'policies',
   weight: 5,
   sanity: sanityOfPolicies,
   run: runPolicy
 }
-/** File lists, and whole tree cores with another block. */
+/** Manifests, and tree cores with a mutated block. */
 export const manifests: Target = {
   name: 'manifests',
   weight: 5,
@@ -65,7 +66,7 @@ async function runOta(dice: Dice, offered: Offered): Promise<Outcome> {
   const bytes = mutatedJson(otas, dice)
   offered.what = 'ota.json'
   offered.bytes = bytes
-  return await attempt(() => decodeOtaJson(bytes), unsoundOta)
+  return await attempt(() => decodeOtaJson(bytes), otaViolation)
 }
 
 function mutatedJson(list: readonly unknown[], dice: Dice): Bytes {
@@ -75,9 +76,9 @@ function mutatedJson(list: readonly unknown[], dice: Dice): Bytes {
   return textOf(mutateValue(value, dice, true))
 }
 
-/** What starts and watches a process must be there and finite, whatever the file said. */
-function unsoundOta(ota: OtaJson): string | null {
-  if (!/^[a-z0-9]/.test(ota.name) || ota.name.length > 32) return 'a name that is none'
+/** Checks for a valid name, a start command and finite, non-negative numbers. */
+function otaViolation(ota: OtaJson): string | null {
+  if (!/^[a-z0-9]/.test(ota.name) || ota.name.length > 32) return 'invalid name'
   if (JSON.stringify(ota.start) === '[]') return 'nothing to start'
   const numbers = numbersIn(ota)
   return numbers.every((n) => Number.isFinite(n) && n >= 0) ? null : 'a number out of range'
@@ -127,17 +128,17 @@ async function runPolicy(dice: Dice, offered: Offered): Promise<Outcome> {
     offered.bytes = bytes
     return await attempt(
       () => decodePolicy(bytes),
-      (policy) => (equal(encodePolicy(policy), bytes) ? null : 'it was read from other bytes')
+      (policy) => (equal(encodePolicy(policy), bytes) ? null : 'non-canonical encoding')
     )
   }
   const value = mutateValue(dice.pick(plans), dice, true)
   offered.what = 'a plan file'
   offered.bytes = textOf(value)
-  // A drafter's file is signed in its bytes, so the writer of bytes has a say as well.
+  // Policies are signed in binary form, so the encoder's checks apply too.
   return await attempt(() => {
     const { policy } = readPolicyFile(value, census)
     return { policy, bytes: encodePolicy(policy) }
-  }, unsoundPolicy)
+  }, policyViolation)
 }
 
 interface Written {
@@ -145,14 +146,14 @@ interface Written {
   readonly bytes: Bytes
 }
 
-/** Shares rise to the whole, and what would be signed reads back as it is. */
-function unsoundPolicy({ policy, bytes }: Written): string | null {
+/** Checks that shares increase to 100% and that the encoding round-trips. */
+function policyViolation({ policy, bytes }: Written): string | null {
   const shares = policy.plan.stages.map(({ sharePpm }) => sharePpm)
   const isRising = shares.every((share, i) => share > (shares[i - 1] ?? 0))
-  if (!isRising || shares.at(-1) !== 1_000_000) return 'shares that do not rise to the whole'
+  if (!isRising || shares.at(-1) !== 1_000_000) return 'shares do not increase to 100%'
   const back = decodePolicy(bytes)
   checkPolicy(back)
-  return equal(encodePolicy(back), bytes) ? null : 'what would be signed is another plan'
+  return equal(encodePolicy(back), bytes) ? null : 'the policy does not round-trip'
 }
 
 const file = (path: string, content: Bytes, exec = false): TreeEntry => ({
@@ -202,7 +203,7 @@ async function unpacked(blocks: readonly Bytes[], artifact: Artifact): Promise<M
 async function sanityOfManifests(): Promise<void> {
   demand(decodeManifest(manifest).entries.length === entries.length, 'a good manifest')
   const { blocks, artifact } = await coreOnce()
-  demand((await unequal(await unpacked(blocks, artifact))) === null, 'a good tree core')
+  demand((await treeMismatch(await unpacked(blocks, artifact))) === null, 'a good tree core')
 }
 
 async function runManifest(dice: Dice, offered: Offered): Promise<Outcome> {
@@ -214,11 +215,11 @@ async function runManifest(dice: Dice, offered: Offered): Promise<Outcome> {
   offered.bytes = bytes
   return await attempt(
     () => decodeManifest(bytes),
-    (read) => (equal(encodeManifest(read), bytes) ? null : 'it was read from other bytes')
+    (read) => (equal(encodeManifest(read), bytes) ? null : 'non-canonical encoding')
   )
 }
 
-/** One block of the core is another, or the release signs other sizes: nothing may come of it. */
+/** Mutates a block and sometimes the signed sizes. Unpacking must never yield a different tree. */
 async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
   const { blocks, artifact } = await coreOnce()
   const at = dice.below(blocks.length)
@@ -227,7 +228,7 @@ async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
   const signed = dice.chance(1, 3) ? mutateSizes(artifact, dice) : artifact
   offered.what = `block ${at} of a tree core`
   offered.bytes = block
-  return await attempt(() => unpacked(others, signed), unequal)
+  return await attempt(() => unpacked(others, signed), treeMismatch)
 }
 
 function mutateSizes(artifact: Artifact, dice: Dice): Artifact {
@@ -237,7 +238,7 @@ function mutateSizes(artifact: Artifact, dice: Dice): Artifact {
   return { ...artifact, entries: sizes.count, bytes: sizes.bytes, tree: changed }
 }
 
-async function unequal(disk: MemoryDisk): Promise<string | null> {
+async function treeMismatch(disk: MemoryDisk): Promise<string | null> {
   const paths = disk.files().filter((path) => path.startsWith('into/'))
   if (paths.length !== contents.size) return 'another tree was unpacked'
   for (const [path, content] of contents) {

@@ -17,10 +17,10 @@ import { unlawful } from './oracle.ts'
 import { attempt, demand, refusedWith, type Offered, type Outcome, type Target } from './outcome.ts'
 import { network, samples, wholeLife } from './scenes.ts'
 
-/** A node's folder of statements, damaged or doctored, at a start. */
+/** Fuzzes start-up from a corrupted or tampered statement folder. */
 export const folders: Target = { name: 'authority folders', weight: 3, sanity, run }
 
-/** What a node remembers of itself: the journal and the pointer to what runs. */
+/** Fuzzes the journal and the pointer to the active release. */
 export const journals: Target = {
   name: 'journals',
   weight: 2,
@@ -31,8 +31,8 @@ export const journals: Target = {
 const folder = 'home/statements'
 let disk: MemoryDisk | null = null
 
-/** The folder of a node that lived through everything; made once, forked for each run. */
-async function lived(): Promise<MemoryDisk> {
+/** A disk with the full statement history, built once and copied for each run. */
+async function populatedDisk(): Promise<MemoryDisk> {
   if (disk !== null) return disk
   const node = await bareNode(network)
   await node.take(...wholeLife)
@@ -42,69 +42,69 @@ async function lived(): Promise<MemoryDisk> {
   return disk
 }
 
-async function open(on: MemoryDisk): Promise<Believed> {
+async function open(target: MemoryDisk): Promise<Believed> {
   const options = { folder, join: formatJoin(network.id), nowMs: () => testNowMs }
-  return (await Authority.open(on, () => {}, options)).believed
+  return (await Authority.open(target, () => {}, options)).believed
 }
 
 async function sanity(): Promise<void> {
-  const believed = await open((await lived()).fork())
+  const believed = await open((await populatedDisk()).fork())
   demand(believed.trust?.body.version === 2, 'a good folder')
   // Of four, the first has lost a signer to trust 2.
   demand(believed.releases.length === 3, 'a good folder holds its releases')
 }
 
 async function run(dice: Dice, offered: Offered): Promise<Outcome> {
-  const copy = (await lived()).fork()
+  const copy = (await populatedDisk()).fork()
   for (let times = 1 + dice.below(3); times > 0; times--) await damage(copy, dice, offered)
-  return await attempt(() => open(copy), judged)
+  return await attempt(() => open(copy), checkLoadedState)
 }
 
 /**
- * All that is believed has its signatures. A resume that lies among the trusted ones is the one
- * thing a node remembers rather than counts (S65): only its own disk can tell it that.
+ * Checks the signatures of all loaded statements. Known resumes are exempt: a stored resume stays
+ * in effect without being recounted (S65).
  */
-function judged(believed: Believed): string | null {
+function checkLoadedState(believed: Believed): string | null {
   const held = [...believed.held].filter(([hex, { any, standing }]) => {
-    const isOurs = any.tag === 'control' && any.known.body.action === 'resume' && ours.has(hex)
-    // What waits is in force nowhere and offered to nobody, whatever lay beside it.
-    return !isOurs && standing.tag !== 'pending'
+    const isKnownResume = any.tag === 'control' && any.known.body.action === 'resume' && knownIds.has(hex)
+    // Pending statements have no effect and are not advertised.
+    return !isKnownResume && standing.tag !== 'pending'
   })
-  return unlawful(believeNothing(network.id), { ...believed, held: new Map(held) }, ours)
+  return unlawful(believeNothing(network.id), { ...believed, held: new Map(held) }, knownIds)
 }
 
-const ours = new Set(wholeLife.map((one) => toHex(idOfStatement(one))))
+const knownIds = new Set(wholeLife.map((statement) => toHex(idOfStatement(statement))))
 
-async function damage(on: MemoryDisk, dice: Dice, offered: Offered): Promise<void> {
-  const files = on.files()
+async function damage(target: MemoryDisk, dice: Dice, offered: Offered): Promise<void> {
+  const files = target.files()
   const path = dice.pick(files)
-  const bytes = (await on.read(path)) ?? alloc(0)
+  const bytes = (await target.read(path)) ?? alloc(0)
   const other = dice.pick(files)
-  const otherBytes = (await on.read(other)) ?? alloc(0)
+  const otherBytes = (await target.read(other)) ?? alloc(0)
   offered.what += ` ${path}`
   switch (dice.below(8)) {
     case 0:
-      return await on.remove(path)
+      return await target.remove(path)
     case 1:
-      return await on.writeDurable(path, otherBytes)
+      return await target.writeDurable(path, otherBytes)
     case 2:
-      return await on.rename(path, path.replace('/trusted/', '/pending/'))
+      return await target.rename(path, path.replace('/trusted/', '/pending/'))
     case 3:
-      return await on.rename(path, path.replace('/pending/', '/trusted/'))
+      return await target.rename(path, path.replace('/pending/', '/trusted/'))
     case 4: {
-      // Somebody lays a statement down with too few signatures, where the good ones lie.
+      // Plant an under-signed statement in the trusted folder.
       const { statement } = dice.pick(samples)
       const few = { ...statement, entries: statement.entries.slice(0, dice.below(3)) }
       const name = toName(idOfStatement(statement))
       offered.bytes = wire(few)
-      return await on.writeDurable(`${folder}/trusted/${name}`, offered.bytes)
+      return await target.writeDurable(`${folder}/trusted/${name}`, offered.bytes)
     }
     case 5:
       offered.bytes = splice(bytes, otherBytes, dice)
-      return await on.writeDurable(path, offered.bytes)
+      return await target.writeDurable(path, offered.bytes)
     default:
       offered.bytes = mutateBytes(bytes, dice)
-      return await on.writeDurable(path, offered.bytes)
+      return await target.writeDurable(path, offered.bytes)
   }
 }
 
@@ -142,8 +142,8 @@ function sanityOfJournals(): void {
   demand(fault === null && read.length === lines.length, 'a good journal')
 }
 
-/** A line with the sum that its bytes need, so that what it says is looked at. */
-function summed(value: unknown): Bytes {
+/** Encodes a line with a valid checksum, so that its content gets parsed. */
+function withChecksum(value: unknown): Bytes {
   const json = JSON.stringify(value) ?? 'null'
   return fromText(`${crc32(fromText(json))} ${json}\n`)
 }
@@ -153,7 +153,7 @@ async function runJournal(dice: Dice, offered: Offered): Promise<Outcome> {
     offered.what = 'a pointer'
     offered.bytes = dice.chance(1, 2)
       ? mutateBytes(encodePointer(pointer), dice)
-      : summed(mutateValue(pointer, dice, true))
+      : withChecksum(mutateValue(pointer, dice, true))
     return await attempt(
       () => decodePointer(offered.bytes),
       ({ seq, op }) => (seq >= 0 && op >= 0 ? null : 'a number out of range')
@@ -176,7 +176,7 @@ function mutatedJournal(dice: Dice): Bytes {
     default: {
       const at = dice.below(drafts.length)
       const line = { v: 1, seq: at + 1, ts: testNowMs, ...drafts[at]! }
-      return concat(lines.map((old, i) => (i === at ? summed(mutateValue(line, dice, true)) : old)))
+      return concat(lines.map((old, i) => (i === at ? withChecksum(mutateValue(line, dice, true)) : old)))
     }
   }
 }

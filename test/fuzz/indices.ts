@@ -7,7 +7,7 @@ import type { Dice } from './dice.ts'
 import { mutateBytes, mutateValue } from './mutate.ts'
 import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
 
-/** Block 0 of a patch core. */
+/** Fuzzes the index in block 0 of a patch core. */
 export const indices: Target = {
   name: 'indices',
   weight: 3,
@@ -59,11 +59,11 @@ async function runIndex(dice: Dice, offered: Offered): Promise<Outcome> {
   offered.bytes = bytes
   return await attempt(
     () => decodeIndex(bytes, blocks),
-    (read) => unsoundIndex(read, bytes, blocks)
+    (read) => indexViolation(read, bytes, blocks)
   )
 }
 
-/** Numbers that no writer could write are left as they were. */
+/** Mutates the items, reverting any that cannot be encoded. */
 function mutateItems(dice: Dice): readonly IndexItem[] {
   return mutateValue(items, dice).map((item, i) => {
     if (!['patch', 'solid', 'base'].includes(item.kind)) return items[i % items.length]!
@@ -74,8 +74,8 @@ function mutateItems(dice: Dice): readonly IndexItem[] {
   })
 }
 
-function unsoundIndex(read: readonly IndexItem[], bytes: Bytes, blocks: number): string | null {
-  if (!equal(encodeIndex(read), bytes)) return 'it was read from other bytes'
+function indexViolation(read: readonly IndexItem[], bytes: Bytes, blocks: number): string | null {
+  if (!equal(encodeIndex(read), bytes)) return 'non-canonical encoding'
   for (const item of read) {
     if (item.kind === 'base') continue
     const { startBlock, bytes: size } = item.place
@@ -84,8 +84,8 @@ function unsoundIndex(read: readonly IndexItem[], bytes: Bytes, blocks: number):
   }
   const local = [digest(1), digest(2), digest(3)]
   const routes = routesOf({ artifact, items: read, local, others: [], lgwinMax: 24 })
-  if (!routes.some(({ tag }) => tag === 'chunks')) return 'chunks are no way any more'
+  if (!routes.some(({ tag }) => tag === 'chunks')) return 'the chunk route is missing'
   const isFinite = routes.every(({ cost }) => Number.isFinite(cost) && cost >= 0)
-  if (!isFinite) return 'a way that costs less than nothing'
+  if (!isFinite) return 'invalid route cost'
   return null
 }

@@ -2,14 +2,13 @@ import { artifactTargets, fuzz, targets, type Report } from './run.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * Mutated statements, papers and files against every reader and against admission, or patches, tree
- * cores, indices and lists of files against whoever makes a tree of them:
+ * Runs the trust or artifact fuzzer:
  *
  *   npm run test:trust -- --seed X [--runs N] [--at RUN]
  *   npm run test:artifact -- --seed X [--runs N] [--at RUN]
  *
- * No crash, nothing taken unlawfully, no tree but the signed one, nothing written outside its
- * folder, memory flat, no input slow, and enough different codes of refusal.
+ * Fails on a crash, wrongly accepted input, a write outside the target folder, memory growth, a
+ * slow input or too few distinct error codes.
  */
 const { values } = readFlags({
   options: {
@@ -24,10 +23,10 @@ const from = values.at === undefined ? 0 : Number(values.at)
 const runs = values.at === undefined ? Number(values.runs ?? 100_000) : 1
 
 /** Fewer codes mean that the mutations no longer get past the first check. */
-const [of, codesMin] = values.of === 'artifact' ? [artifactTargets, 5] : [targets, 25]
-/** Codes that a short run need not see. */
+const [selected, codesMin] = values.of === 'artifact' ? [artifactTargets, 5] : [targets, 25]
+/** Shorter runs are exempt from `codesMin`. */
 const runsForAll = 50_000
-/** What may be held more after the last run than after the first tenth, both after a forced gc. */
+/** Allowed growth in MiB after the first tenth of the runs. */
 const heapGrowthMax = 8
 const rssGrowthMax = 64
 /** Resident memory at the end, in MiB, and milliseconds that one input may take. */
@@ -47,59 +46,59 @@ function memory(): Memory {
   return { heap: (heapUsed + external) / 2 ** 20, rss: rss / 2 ** 20 }
 }
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
-function listed(counts: ReadonlyMap<string, number>): string {
+function formatCounts(counts: ReadonlyMap<string, number>): string {
   const sorted = [...counts].toSorted(([a, x], [b, y]) => y - x || (a < b ? -1 : 1))
   return sorted.map(([name, times]) => `${name} ${times.toLocaleString('en')}`).join(' · ')
 }
 
-function show(report: Report, warm: Memory, end: Memory): readonly string[] {
-  const faults: string[] = []
-  say(`inputs: ${listed(report.byTarget)}`)
-  say(`refused with ${report.refusals.size} different codes: ${listed(report.refusals)}`)
-  if (report.alarms.size > 0) say(`alarms beside what was taken: ${listed(report.alarms)}`)
-  say(`taken: ${report.lawful.toLocaleString('en')}, each with the signatures its bytes need`)
+function printReport(report: Report, warm: Memory, end: Memory): readonly string[] {
+  const problems: string[] = []
+  print(`inputs: ${formatCounts(report.byTarget)}`)
+  print(`refused with ${report.refusals.size} different codes: ${formatCounts(report.refusals)}`)
+  if (report.alarms.size > 0) print(`alarms on accepted input: ${formatCounts(report.alarms)}`)
+  print(`accepted and verified: ${report.lawful.toLocaleString('en')}`)
   for (const { run, target, what, why, hex } of report.failures) {
-    say(`FAILED seed ${report.seed} run ${run} (--at ${run}), ${target}, ${what}`)
-    say(`  ${why}`)
-    say(`  bytes ${hex}`)
+    print(`FAILED seed ${report.seed} run ${run} (--at ${run}), ${target}, ${what}`)
+    print(`  ${why}`)
+    print(`  bytes ${hex}`)
   }
-  if (report.failures.length > 0) faults.push('a crash, or something taken unlawfully')
+  if (report.failures.length > 0) problems.push('crash or wrongly accepted input')
   const heap = end.heap - warm.heap
   const rss = end.rss - warm.rss
-  say(
+  print(
     `memory after gc: heap ${warm.heap.toFixed(1)} -> ${end.heap.toFixed(1)} MiB ` +
       `(at most +${heapGrowthMax}), rss ${warm.rss.toFixed(0)} -> ${end.rss.toFixed(0)} MiB ` +
       `(at most +${rssGrowthMax})`
   )
-  say(`slowest input: ${report.slowestMs.toFixed(0)} ms (at most ${slowMsMax})`)
-  if (report.slowestMs > slowMsMax) faults.push('an input that takes long')
-  if (end.rss > rssMax) faults.push(`${end.rss.toFixed(0)} MiB resident, at most ${rssMax}`)
-  if (heap > heapGrowthMax || rss > rssGrowthMax) faults.push('memory grows')
+  print(`slowest input: ${report.slowestMs.toFixed(0)} ms (at most ${slowMsMax})`)
+  if (report.slowestMs > slowMsMax) problems.push('slow input')
+  if (end.rss > rssMax) problems.push(`${end.rss.toFixed(0)} MiB resident, at most ${rssMax}`)
+  if (heap > heapGrowthMax || rss > rssGrowthMax) problems.push('memory grows')
   if (report.runs >= runsForAll && report.refusals.size < codesMin) {
-    faults.push(`${report.refusals.size} codes, need ${codesMin}`)
+    problems.push(`${report.refusals.size} codes, need ${codesMin}`)
   }
-  return faults
+  return problems
 }
 
-say(`seed ${seed}, ${runs.toLocaleString('en')} runs of ${of.length} kinds of input`)
+print(`seed ${seed}, ${runs.toLocaleString('en')} runs of ${selected.length} kinds of input`)
 const startedMs = performance.now()
 let warm = memory()
 const warmAt = Math.ceil(runs / 10)
 const report = await fuzz({
   seed,
   runs,
-  of,
+  of: selected,
   from,
   onRun: (done) => {
     if (done === warmAt) warm = memory()
   }
 })
-const faults = show(report, warm, memory())
+const problems = printReport(report, warm, memory())
 const seconds = ((performance.now() - startedMs) / 1_000).toFixed(0)
-say(`digest of all outcomes ${report.digest}, ${seconds} s`)
-say(faults.length === 0 ? 'ok' : `not ok: ${faults.join('; ')}`)
-process.exitCode = faults.length === 0 ? 0 : 1
+print(`digest of all outcomes ${report.digest}, ${seconds} s`)
+print(problems.length === 0 ? 'ok' : `not ok: ${problems.join('; ')}`)
+process.exitCode = problems.length === 0 ? 0 : 1

@@ -28,12 +28,12 @@ import {
 } from './outcome.ts'
 import { network, scenes } from './scenes.ts'
 
-/** Invites, certificates and both together, down to who sits in which slot. */
+/** Fuzzes invites, certificates and slot assignment. */
 export const members: Target = { name: 'memberships', weight: 8, sanity, run }
 
 const scene = scenes.find(({ name }) => name === 'trust 1 and its life')!
 const enroller = person(4)
-/** Invite 2 has its slot 3 revoked in that scene. */
+/** Slot 3 of invite 2 is revoked in this state. */
 const invitePair = (invite: number): KeyPair => nodePair(1_000_000 + invite)
 
 const inviteFields = (invite: number): InviteFields => ({
@@ -77,7 +77,7 @@ const certificates = [1, 2].map((invite) =>
   signedBy(encodeCertificate(certificateFields(invite, 5, 40)), invitePair(invite))
 )
 const good: readonly Bytes[] = [membershipOf(1, 5, 40), membershipOf(2, 6, 41)]
-/** Who sits there already: one of slot 7, and both of the doubled slot 8. */
+/** Existing members: one in slot 7 and two that clash in slot 8. */
 const seated: readonly Membership[] = [
   [7, 50],
   [8, 51],
@@ -86,7 +86,7 @@ const seated: readonly Membership[] = [
 
 function slotsNow(): Slots {
   const slots = new Slots(scene.believed)
-  for (const one of seated) slots.addMembership(one, testNowMs)
+  for (const record of seated) slots.addMembership(record, testNowMs)
   return slots
 }
 
@@ -106,7 +106,7 @@ async function run(dice: Dice, offered: Offered): Promise<Outcome> {
     case 1:
       return await readRecord(dice, offered, { what: 'a certificate', list: certificates })
     default:
-      return await takeSeat(dice, offered)
+      return await runMembership(dice, offered)
   }
 }
 
@@ -121,20 +121,20 @@ async function readRecord(dice: Dice, offered: Offered, { what, list }: Records)
   const mutated = dice.chance(1, 4) ? splice(bytes, from, dice) : mutateBytes(bytes, dice)
   offered.what = what
   offered.bytes = mutated
-  const wrong = 'it was read from other bytes'
+  const wrong = 'non-canonical encoding'
   if (what === 'an invite') {
     return await attempt(
       () => decodeInvite(mutated),
-      (one) => (equal(concat([encodeInvite(one), one.signature]), mutated) ? null : wrong)
+      (record) => (equal(concat([encodeInvite(record), record.signature]), mutated) ? null : wrong)
     )
   }
   return await attempt(
     () => decodeCertificate(mutated),
-    (one) => (equal(concat([encodeCertificate(one), one.signature]), mutated) ? null : wrong)
+    (record) => (equal(concat([encodeCertificate(record), record.signature]), mutated) ? null : wrong)
   )
 }
 
-async function takeSeat(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runMembership(dice: Dice, offered: Offered): Promise<Outcome> {
   const bytes = membership(dice)
   offered.what = 'a membership'
   offered.bytes = bytes
@@ -145,23 +145,23 @@ async function takeSeat(dice: Dice, offered: Offered): Promise<Outcome> {
       seating = slotsNow().addMembership(read, testNowMs)
       return { read, seating }
     },
-    ({ read, seating: came }) => (came.tag === 'refused' ? null : unlawfulSeat(read, came))
+    ({ read, seating: result }) => (result.tag === 'refused' ? null : membershipViolation(read, result))
   )
-  // Cast: assigned inside, which the compiler does not follow.
-  const came = seating as Seated | null
-  if (came?.tag === 'refused') return refusedWith(came.code)
-  if (came?.tag === 'clash') return { ...refusedWith('SLOT_CLASH'), fault: outcome.fault }
+  // The compiler does not see the assignment in the callback.
+  const result = seating as Seated | null
+  if (result?.tag === 'refused') return refusedWith(result.code)
+  if (result?.tag === 'clash') return { ...refusedWith('SLOT_CLASH'), fault: outcome.fault }
   return outcome.taken ? taken(outcome.fault) : outcome
 }
 
-/** Both signatures, the enroller, the slot and the times, asked a second time. */
-function unlawfulSeat({ invite, certificate }: Membership, came: Seated): string | null {
+/** Independently checks the signatures, enroller, slot and dates. */
+function membershipViolation({ invite, certificate }: Membership, result: Seated): string | null {
   const { node, slot, issuedMs } = certificate
-  if (came.tag === 'known') {
-    const held = seated.some((one) => equal(one.certificate.node, node))
-    return held ? null : 'known, though nobody sits there'
+  if (result.tag === 'known') {
+    const held = seated.some((record) => equal(record.certificate.node, node))
+    return held ? null : 'reported as known but not a member'
   }
-  if (came.tag === 'clash' && slot === 8 && equal(invite.invite, invitePair(1).key)) return null
+  if (result.tag === 'clash' && slot === 8 && equal(invite.invite, invitePair(1).key)) return null
   const isSigned =
     sodium.crypto_sign_verify_detached(invite.signature, invite.canonical, keyOf(4)) &&
     sodium.crypto_sign_verify_detached(certificate.signature, certificate.canonical, invite.invite)
@@ -183,12 +183,12 @@ function membership(dice: Dice): Bytes {
     case 2:
       return concat([dice.pick(invites), dice.pick(certificates)])
     default:
-      return otherMembership(dice)
+      return mutateAndResign(dice)
   }
 }
 
-/** Fields changed, and both records signed again by the right or the wrong keys. */
-function otherMembership(dice: Dice): Bytes {
+/** Mutates fields and re-signs both records, sometimes with the wrong keys. */
+function mutateAndResign(dice: Dice): Bytes {
   const number = 1 + dice.below(2)
   const spots = [3, 5, 7, 8, 19, 20, 65_535]
   const times = [0, testNowMs - 400 * DAY, testNowMs + 4 * MINUTE, testNowMs + DAY, 2 ** 53 - 1]

@@ -1,8 +1,9 @@
+/** Byte-level and structural mutators. */
 import { alloc, concat, copy, fromHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Dice } from './dice.ts'
 
-/** Numbers at the borders of our encodings, and long forms of small ones. */
-const borders: readonly Bytes[] = [
+/** Boundary values and non-canonical encodings. */
+const boundaries: readonly Bytes[] = [
   '00', '01', '7f', '80', 'fc', 'fd0000', 'fdfc00', 'fdfd00', 'fdffff', 'fe00000100', 'feffffffff',
   'fe00000000', 'ff0000000001000000', 'ffffffffffffff1f00', 'ff0000000000002000',
   'ffffffffffffffffff', '00000000', 'ffffffff', 'c3a9', '65cc81', 'e280ae', '0d0a', '1b5b324a'
@@ -17,21 +18,21 @@ const ops: readonly Op[] = [
   (bytes, dice) => bytes.slice(0, dice.below(bytes.byteLength + 1)),
   (bytes, dice) => cut(bytes, dice, dice.below(bytes.byteLength + 1), 1 + dice.below(40)),
   (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.bytes(1 + dice.below(12)), 0),
-  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(borders), dice.below(5)),
-  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(borders), 1),
-  again,
+  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(boundaries), dice.below(5)),
+  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(boundaries), 1),
+  duplicate,
   swap,
   (bytes, dice) => concat([bytes, dice.bytes(1 + dice.below(4))])
 ]
 
-/** One to three changes of bytes, whatever they mean. */
+/** Applies one to three random byte mutations. */
 export function mutateBytes(bytes: Bytes, dice: Dice): Bytes {
   let mutated = bytes
   for (let times = 1 + dice.below(3); times > 0; times--) mutated = dice.pick(ops)(mutated, dice)
   return mutated
 }
 
-/** The beginning of one sample and the end of another, cut at unrelated places or at the same. */
+/** Joins a prefix of `a` to a suffix of `b`. */
 export function splice(a: Bytes, b: Bytes, dice: Dice): Bytes {
   const from = dice.below(a.byteLength + 1)
   const to = dice.chance(1, 2) ? Math.min(from, b.byteLength) : dice.below(b.byteLength + 1)
@@ -55,14 +56,14 @@ function cut(bytes: Bytes, dice: Dice, at: number, size: number): Bytes {
   return put(bytes, at, alloc(dice.below(2)), size)
 }
 
-/** A piece of the bytes a second time. */
-function again(bytes: Bytes, dice: Dice): Bytes {
+/** Duplicates a random range. */
+function duplicate(bytes: Bytes, dice: Dice): Bytes {
   const from = dice.below(bytes.byteLength + 1)
   const piece = bytes.subarray(from, from + 1 + dice.below(100))
   return put(bytes, dice.below(bytes.byteLength + 1), piece, 0)
 }
 
-/** Two pieces of one size in each other's place. */
+/** Swaps two ranges of equal size. */
 function swap(bytes: Bytes, dice: Dice): Bytes {
   const size = 1 + dice.below(40)
   if (bytes.byteLength < 2 * size) return flip(bytes, dice)
@@ -88,16 +89,16 @@ interface Spot {
   readonly value: unknown
 }
 
-/** `loose`: one kind of value may stand in the place of another, as JSON allows. */
+/** Mutates one or two nested values. With `loose`, their types may change too. */
 export function mutateValue<T>(value: T, dice: Dice, loose = false): T {
   let mutated: unknown = value
   for (let times = 1 + dice.below(2); times > 0; times--) {
     const spots: Spot[] = []
     walk(mutated, [], spots)
     const spot = dice.pick(spots)
-    mutated = replaced(mutated, spot.path, (old) => changed(old, dice, loose))
+    mutated = replaceAt(mutated, spot.path, (old) => mutateField(old, dice, loose))
   }
-  // Cast: the shape stays but where `loose` is asked for, and there the caller reads `unknown`.
+  // The shape is preserved unless `loose` is set, where callers treat the result as unknown.
   return mutated as T
 }
 
@@ -105,37 +106,37 @@ function walk(value: unknown, path: Spot['path'], spots: Spot[]): void {
   spots.push({ path, value })
   if (value instanceof Uint8Array || typeof value !== 'object' || value === null) return
   const entries = Array.isArray(value) ? [...value.entries()] : Object.entries(value)
-  for (const [key, one] of entries) {
-    // What kind of thing it is tells which fields it has; the rest would be no value of any kind.
-    if (key !== 'tag') walk(one, [...path, key], spots)
+  for (const [key, item] of entries) {
+    // Keep the discriminant, which determines the other fields.
+    if (key !== 'tag') walk(item, [...path, key], spots)
   }
 }
 
-function replaced(value: unknown, path: Spot['path'], change: (old: unknown) => unknown): unknown {
+function replaceAt(value: unknown, path: Spot['path'], change: (old: unknown) => unknown): unknown {
   const [key, ...rest] = path
   if (key === undefined) return change(value)
   if (Array.isArray(value)) {
-    return value.map((one: unknown, i) => (i === key ? replaced(one, rest, change) : one))
+    return value.map((item: unknown, i) => (i === key ? replaceAt(item, rest, change) : item))
   }
   // Cast: a path leads through arrays and objects only.
   const fields = value as Readonly<Record<string, unknown>>
-  return { ...fields, [key]: replaced(fields[key], rest, change) }
+  return { ...fields, [key]: replaceAt(fields[key], rest, change) }
 }
 
 const kinds: readonly unknown[] = [null, true, false, 7, -1, 'x', [], {}, [[]], { a: 1 }]
 
-function changed(old: unknown, dice: Dice, loose: boolean): unknown {
+function mutateField(old: unknown, dice: Dice, loose: boolean): unknown {
   if (loose && dice.chance(1, 3)) return dice.pick(kinds)
   if (typeof old === 'number') return dice.chance(1, 4) ? old + 1 : dice.pick(numbers)
   if (typeof old === 'boolean') return !old
   if (typeof old === 'string') return dice.chance(1, 4) ? `${old}x` : dice.pick(texts)
-  if (old instanceof Uint8Array) return changedBytes(old, dice)
-  if (Array.isArray(old)) return changedList(old, dice)
-  if (loose && typeof old === 'object' && old !== null) return changedKeys(old, dice)
+  if (old instanceof Uint8Array) return mutateByteField(old, dice)
+  if (Array.isArray(old)) return mutateList(old, dice)
+  if (loose && typeof old === 'object' && old !== null) return mutateKeys(old, dice)
   return old
 }
 
-function changedBytes(old: Bytes, dice: Dice): Bytes {
+function mutateByteField(old: Bytes, dice: Dice): Bytes {
   switch (dice.below(4)) {
     case 0:
       return alloc(old.byteLength)
@@ -149,23 +150,23 @@ function changedBytes(old: Bytes, dice: Dice): Bytes {
 }
 
 /** Entries dropped, doubled, out of order, or far too many. */
-function changedList(old: readonly unknown[], dice: Dice): readonly unknown[] {
-  const one = dice.pick(old)
+function mutateList(old: readonly unknown[], dice: Dice): readonly unknown[] {
+  const item = dice.pick(old)
   switch (dice.below(5)) {
     case 0:
       return old.slice(1)
     case 1:
       return old.toReversed()
     case 2:
-      return old.length === 0 ? old : [...old, one]
+      return old.length === 0 ? old : [...old, item]
     case 3:
-      return old.length === 0 ? old : Array.from({ length: 70 }, () => one)
+      return old.length === 0 ? old : Array.from({ length: 70 }, () => item)
     default:
       return []
   }
 }
 
-function changedKeys(old: object, dice: Dice): object {
+function mutateKeys(old: object, dice: Dice): object {
   const entries = Object.entries(old)
   const at = dice.below(entries.length)
   switch (dice.below(3)) {

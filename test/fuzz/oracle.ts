@@ -11,40 +11,39 @@ import { checkProof } from '../../lib/trust/draw.ts'
 import { writtenTrusts } from './scenes.ts'
 
 /**
- * What a mutated statement may bring about, judged by rules written down a second time and by
- * sodium alone: it believes no list of signers and no standing that the rooms under test made.
- * Null if all that `after` has and `before` had not is lawful, else what is not. `told`: trusts
- * a node may begin at because it knows their ids from itself.
+ * An independent implementation of the admission rules, which verifies signatures directly with
+ * libsodium. Returns the first violation among the changes from `before` to `after`, or null.
+ * `pinned` lists trust ids that need no predecessor.
  */
 export function unlawful(
   before: Believed,
   after: Believed,
-  told: ReadonlySet<string> = new Set()
+  pinned: ReadonlySet<string> = new Set()
 ): string | null {
   for (const [hex, held] of after.held) {
-    const was = before.held.get(hex)
-    const isNew = was?.standing.tag !== held.standing.tag || was.any !== held.any
+    const previous = before.held.get(hex)
+    const isNew = previous?.standing.tag !== held.standing.tag || previous.any !== held.any
     if (!isNew || held.standing.tag === 'refused') continue
     const { known } = held.any
-    const fault =
-      lacksForm(held.any) ??
+    const violation =
+      checkEncoding(held.any) ??
       (held.standing.tag === 'pending'
-        ? lacksAnybody(held.any)
-        : lacksRight(held.any, after, held.standing.tag))
-    if (fault !== null) {
-      return `${held.standing.tag} ${held.any.tag} ${toHex(known.id).slice(0, 8)}: ${fault}`
+        ? checkSigned(held.any)
+        : checkAuthorized(held.any, after, held.standing.tag))
+    if (violation !== null) {
+      return `${held.standing.tag} ${held.any.tag} ${toHex(known.id).slice(0, 8)}: ${violation}`
     }
   }
-  return chainFault(after, told)
+  return checkChain(after, pinned)
 }
 
-/** What waits for more has somebody's valid signature (S99). */
-function lacksAnybody({ known }: AnyKnown): string | null {
-  return signersOf(known).length > 0 ? null : 'it is kept though nobody signed it'
+/** A pending statement needs at least one valid signature (S99). */
+function checkSigned({ known }: AnyKnown): string | null {
+  return signersOf(known).length > 0 ? null : 'stored without a valid signature'
 }
 
-/** The id is the hash of the very bytes, which are the only bytes of what was read. */
-function lacksForm(any: AnyKnown): string | null {
+/** Checks that the id is the hash of the bytes and that the encoding is canonical. */
+function checkEncoding(any: AnyKnown): string | null {
   const { id, statement } = any.known
   const hash = alloc(32)
   sodium.crypto_generichash_batch(hash, [statement.canonical])
@@ -52,56 +51,56 @@ function lacksForm(any: AnyKnown): string | null {
   if (any.tag === 'other') return null
   const { type, bytes } = encodeBody(bodyOf(any))
   const again = encodeCanonical(statement.network, type, bytes)
-  return equal(again, statement.canonical) ? null : 'it was read from bytes nobody would write'
+  return equal(again, statement.canonical) ? null : 'non-canonical encoding'
 }
 
 function bodyOf(any: Exclude<AnyKnown, { tag: 'other' }>): KnownBody {
-  // Cast: tag and body belong together, as they do in what was read.
+  // The tag and body come from the same decoded statement.
   return { tag: any.tag, [any.tag]: any.known.body } as unknown as KnownBody
 }
 
-function lacksRight(any: AnyKnown, { trust, trusts }: Believed, as: string): string | null {
-  if (any.tag === 'trust') return null // Judged along the chain.
+function checkAuthorized(any: AnyKnown, { trust, trusts }: Believed, status: string): string | null {
+  if (any.tag === 'trust') return null // See `checkChain`.
   if (trust === null) return 'there is no trust'
   const now = rolesOf(trust)
   if (any.tag === 'other') {
     const role = any.known.body.type === 1 ? 'root' : 'release'
-    return any.known.body.type < 128 && as === 'admitted' ? 'unread' : short(now, role, any)
+    return any.known.body.type < 128 && status === 'admitted' ? 'unread' : checkThreshold(now, role, any)
   }
-  if (any.tag === 'revoke') return short(now, 'enrol', any) ?? unread(any, as)
+  if (any.tag === 'revoke') return checkThreshold(now, 'enrol', any) ?? checkExtensions(any, status)
   const { head } = any.known.body
-  const named = trusts.find((one) => equal(one.id, head.trustId))
+  const named = trusts.find((candidate) => equal(candidate.id, head.trustId))
   if (named === undefined) return 'it names a trust that is not here'
   if (rolesOf(named).version !== head.trustVersion) return 'it names a trust by a wrong number'
-  if (any.tag === 'control') return lacksControl(any, { now, named: rolesOf(named) })
+  if (any.tag === 'control') return checkControl(any, { now, named: rolesOf(named) })
   if (any.tag === 'release') {
     if (any.known.body.epoch !== now.epoch) return 'it is of another epoch'
-    if (as === 'kept' && short(now, 'release', any) !== null)
-      return short(rolesOf(named), 'release', any)
-    return short(now, 'release', any) ?? lacksDraw(any, rolesOf(named)) ?? unread(any, as)
+    if (status === 'kept' && checkThreshold(now, 'release', any) !== null)
+      return checkThreshold(rolesOf(named), 'release', any)
+    return checkThreshold(now, 'release', any) ?? checkDraw(any, rolesOf(named)) ?? checkExtensions(any, status)
   }
-  return short(now, 'release', any) ?? unread(any, as)
+  return checkThreshold(now, 'release', any) ?? checkExtensions(any, status)
 }
 
 type Control = Extract<AnyKnown, { tag: 'control' }>
 
-function lacksControl(any: Control, { now, named }: { now: Trust; named: Trust }): string | null {
+function checkControl(any: Control, { now, named }: { now: Trust; named: Trust }): string | null {
   const { action, stage } = any.known.body
-  if (action === 'pause' || action === 'abort') return short(named, 'release', any)
+  if (action === 'pause' || action === 'abort') return checkThreshold(named, 'release', any)
   if (action === 'widen' && (stage < 1 || stage > 64)) return 'no plan has such a stage'
-  return short(now, 'release', any)
+  return checkThreshold(now, 'release', any)
 }
 
-function unread(any: AnyKnown, as: string): string | null {
-  if (as !== 'admitted' || any.tag === 'other') return null
-  return isCritical(any.known.body.ext) ? 'it carries what this version cannot read' : null
+function checkExtensions(any: AnyKnown, status: string): string | null {
+  if (status !== 'admitted' || any.tag === 'other') return null
+  return isCritical(any.known.body.ext) ? 'unsupported critical extension' : null
 }
 
-function lacksDraw(any: Extract<AnyKnown, { tag: 'release' }>, named: Trust): string | null {
+function checkDraw(any: Extract<AnyKnown, { tag: 'release' }>, named: Trust): string | null {
   const { drawers, drawNumber } = any.known.body
   const members = named.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
   for (const key of drawers) {
-    const draw = members.find((one) => equal(one.key, key))?.draw
+    const draw = members.find((candidate) => equal(candidate.key, key))?.draw
     if (!draw || drawNumber === null) return 'it names a drawer that the trust does not list'
     const claim = { key, ...draw, drawNumber }
     const isShown = any.known.statement.entries.some(
@@ -115,21 +114,21 @@ function lacksDraw(any: Extract<AnyKnown, { tag: 'release' }>, named: Trust): st
   return null
 }
 
-/** As it was written where it is one of ours; else what was read, whose signatures are checked. */
+/** Prefers the original sample to the decoded body, to avoid relying on the decoder. */
 function rolesOf({ id, body }: KnownTrust): Trust {
   return writtenTrusts.get(toHex(id)) ?? body
 }
 
-/** Null if `role` of `trust` met its threshold with signatures that sodium takes. */
-function short(trust: Trust, name: RoleName, { known }: AnyKnown): string | null {
-  const role = trust.roles.find((one) => one.role === ROLE[name])
+/** Returns a violation if valid signatures do not meet the role's threshold. */
+function checkThreshold(trust: Trust, name: RoleName, { known }: AnyKnown): string | null {
+  const role = trust.roles.find((candidate) => candidate.role === ROLE[name])
   if (role === undefined) return `there is no role ${name}`
   const keys = new Set(role.members.map(({ key }) => toHex(key)))
   const have = signersOf(known).filter((hex) => keys.has(hex)).length
   return have >= role.threshold ? null : `${have} of ${role.threshold} signatures of role ${name}`
 }
 
-// What a scene holds comes back run after run: each statement is verified once.
+// Cached because the same statements recur in every run.
 const signers = new WeakMap<object, readonly string[]>()
 
 function signersOf(known: AnyKnown['known']): readonly string[] {
@@ -150,28 +149,28 @@ function verified({ statement }: AnyKnown['known']): readonly string[] {
   return [...found]
 }
 
-/** Each trust on the way is T1 with all its keys, the checkpoint, or follows one before it. */
-function chainFault(
+/** Each trust must be the fully signed first trust, a pinned one or a valid successor. */
+function checkChain(
   { network, checkpoint, trust, trusts }: Believed,
-  told: ReadonlySet<string>
+  pinned: ReadonlySet<string>
 ): string | null {
   const sound: KnownTrust[] = []
-  for (const one of [...trusts, ...(trust === null ? [] : [trust])]) {
-    const own = rolesOf(one)
-    const any = { tag: 'trust', known: one } as const
-    const isTold = told.has(toHex(one.id)) || (checkpoint !== null && equal(one.id, checkpoint.id))
-    const isFirst = equal(one.id, network)
+  for (const candidate of [...trusts, ...(trust === null ? [] : [trust])]) {
+    const own = rolesOf(candidate)
+    const any = { tag: 'trust', known: candidate } as const
+    const isPinned = pinned.has(toHex(candidate.id)) || (checkpoint !== null && equal(candidate.id, checkpoint.id))
+    const isFirst = equal(candidate.id, network)
     const isFollowing = sound.some((before) => {
       const old = rolesOf(before)
       const isLater = own.version > old.version && own.epoch >= old.epoch && own.name === old.name
-      return isLater && short(old, 'root', any) === null && short(own, 'root', any) === null
+      return isLater && checkThreshold(old, 'root', any) === null && checkThreshold(own, 'root', any) === null
     })
-    if (isFirst && (!isZero(one.statement.network) || !isProven(own, one))) {
+    if (isFirst && (!isZero(candidate.statement.network) || !isProven(own, candidate))) {
       return 'trust 1 without the signature of each of its keys'
     }
-    const isSound = isFirst || isFollowing || (isTold && short(own, 'root', any) === null)
-    if (!isSound && !sound.includes(one)) return `trust ${own.version} without its root signatures`
-    sound.push(one)
+    const isSound = isFirst || isFollowing || (isPinned && checkThreshold(own, 'root', any) === null)
+    if (!isSound && !sound.includes(candidate)) return `trust ${own.version} without its root signatures`
+    sound.push(candidate)
   }
   return null
 }

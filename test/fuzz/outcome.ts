@@ -1,32 +1,33 @@
+/** The fuzz target interface and helpers for reporting outcomes. */
 import type { Bytes } from '../../lib/base/bytes.ts'
 import type { Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import type { Dice } from './dice.ts'
 
-/** What one run brought. */
+/** The result of one run. */
 export interface Outcome {
-  /** The codes it was refused with; none if it was taken. */
+  /** Error codes; empty if the input was accepted. */
   readonly codes: readonly Code[]
-  /** Codes raised beside something taken (S22, S42). */
+  /** Alarms raised for accepted input (S22, S42). */
   readonly alarms?: readonly Code[]
-  /** Something was taken: lawfully, unless `fault` says otherwise. */
+  /** Whether the input was accepted. */
   readonly taken: boolean
-  /** What must not be. */
+  /** The violated invariant, if any. */
   readonly fault: string | null
 }
 
-/** What is offered, kept so that a failure can print it. */
+/** The current input, recorded for failure reports. */
 export interface Offered {
   bytes: Bytes
   what: string
 }
 
-/** One kind of input: makes a mutated one with the dice and hands it to the product. */
+/** Generates one kind of mutated input and passes it to the code under test. */
 export interface Target {
   readonly name: string
-  /** How often, in relation to the others. */
+  /** Relative frequency. */
   readonly weight: number
-  /** Good input is taken: else refusing all of it would show nothing. Throws if it is not. */
+  /** Throws unless valid input is accepted; otherwise rejections would prove nothing. */
   readonly sanity: () => void | Promise<void>
   readonly run: (dice: Dice, offered: Offered) => Outcome | Promise<Outcome>
 }
@@ -35,10 +36,10 @@ export const refusedWith = (code: Code): Outcome => ({ codes: [code], taken: fal
 
 export const taken = (fault: string | null): Outcome => ({ codes: [], taken: true, fault })
 
-/** Runs a reader: what it throws of ours is a refusal, `judge` says whether it could take it. */
+/** Runs `read`. An `OtaError` is a rejection; an accepted value is checked with `validate`. */
 export async function attempt<T>(
   read: () => T | Promise<T>,
-  judge: (value: T) => string | null | Promise<string | null>
+  validate: (value: T) => string | null | Promise<string | null>
 ): Promise<Outcome> {
   let value: T
   try {
@@ -47,10 +48,10 @@ export async function attempt<T>(
     if (!isOtaError(error)) throw error
     return refusedWith(error.code)
   }
-  return taken(await judge(value))
+  return taken(await validate(value))
 }
 
-/** What our own writer makes of changed fields, or null where it refuses them. */
+/** Returns the encoded bytes, or null if the encoder rejects the value. */
 export function written(write: () => Bytes): Bytes | null {
   try {
     return write()
@@ -60,7 +61,7 @@ export function written(write: () => Bytes): Bytes | null {
   }
 }
 
-/** Throws, for `sanity`. */
-export function demand(holds: boolean, what: string): void {
-  if (!holds) throw new Error(`the fuzz is blind: ${what}`)
+/** Assertion for `sanity` checks. */
+export function demand(condition: boolean, label: string): void {
+  if (!condition) throw new Error(`fuzz sanity check failed: ${label}`)
 }

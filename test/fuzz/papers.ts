@@ -24,10 +24,10 @@ import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, demand, written, type Offered, type Outcome, type Target } from './outcome.ts'
 import { network, samples, scenes } from './scenes.ts'
 
-/** What people hand each other, as files of one line of text: requests, answers, cards, invites. */
-export const papers: Target = { name: 'papers', weight: 10, sanity: sanityOfPapers, run: runPapers }
+/** Fuzzes the one-line files that signers exchange: requests, answers, cards and invites. */
+export const papers: Target = { name: 'papers', weight: 10, sanity: sanityOfFiles, run: runFiles }
 
-/** The text an operator is given to join a network. */
+/** Fuzzes join strings. */
 export const joins: Target = {
   name: 'join strings',
   weight: 3,
@@ -38,13 +38,13 @@ export const joins: Target = {
 const release = samples.find(({ name }) => name === 'release 1')!.statement
 const draft = draftFrom(release)
 const trustDraft = draftFrom(samples.find(({ name }) => name === 'trust 2')!.statement)
-const lived = scenes.find(({ name }) => name === 'trust 1 and its life')!.believed
-const held = lived.releases.find(({ id }) => equal(id, draft.id))!
+const trustState = scenes.find(({ name }) => name === 'trust 1 and its life')!.believed
+const held = trustState.releases.find(({ id }) => equal(id, draft.id))!
 const fields = { label: 'p7', key: person(7).key, feed: idOf(9), draw: null }
 const drawn = { ...fields, draw: { root: makeAnchor(7).root, first: 0 } }
 const join = { version: 2, trustId: idOf(3) }
 
-// A signer is asked to sign what her version can read.
+// Requests exist only for supported statement types.
 const readable = samples.filter(({ body }) => body !== null)
 const requests = readable.map(({ statement }) => encodeRequest(statement))
 const answer = encodeAnswer({ statement: idOfStatement(release), entry: entryOf(release, 1) })
@@ -56,8 +56,8 @@ const all: readonly Bytes[] = [...requests, answer, ...cards, ...inviteFiles]
 
 const path = '/desk/paper'
 
-/** The places of a signer whose disk holds one paper. */
-async function deskWith(line: Bytes): Promise<Desk> {
+/** A publisher context whose disk contains one file. */
+async function contextWith(line: Bytes): Promise<Desk> {
   const disk = new MemoryDisk()
   await disk.writeDurable(path, line)
   const clock = { wallMs: () => testNowMs, steadyMs: () => 0, after: () => () => {} }
@@ -66,7 +66,7 @@ async function deskWith(line: Bytes): Promise<Desk> {
 
 interface Reader {
   readonly good: readonly Bytes[]
-  /** Reads the line as the product does and says what is wrong with having taken it. */
+  /** Runs the real reader and validates anything it accepts. */
   readonly read: (line: Bytes) => Promise<Outcome>
 }
 
@@ -76,42 +76,42 @@ const readers: readonly Reader[] = [
   {
     good: requests,
     read: async (line) => {
-      const { disk } = await deskWith(line)
+      const { disk } = await contextWith(line)
       return await attempt(
         () => readRequest(disk, path),
         ({ statement }) =>
-          same(encodeRequest(statement), line) ? null : 'a request was read from other bytes'
+          same(encodeRequest(statement), line) ? null : 'non-canonical request'
       )
     }
   },
   {
     good: [answer],
     read: async (line) => {
-      const desk = await deskWith(line)
+      const context = await contextWith(line)
       return await attempt(
-        async () => await readAnswers(desk, [path], draft, []),
+        async () => await readAnswers(context, [path], draft, []),
         ({ own }) => {
           const [entry] = own
           const bytes = entry && encodeAnswer({ statement: draft.id, entry })
-          return bytes !== undefined && same(bytes, line) ? null : 'an answer to another'
+          return bytes !== undefined && same(bytes, line) ? null : 'mismatched answer'
         }
       )
     }
   },
   {
-    // Beside a trust, answers to releases that are held are taken too, and verified.
+    // A trust draft also accepts, and verifies, answers that re-sign stored releases.
     good: [answer],
     read: async (line) => {
-      const desk = await deskWith(line)
+      const context = await contextWith(line)
       return await attempt(
-        async () => await readAnswers(desk, [path], trustDraft, [held]),
+        async () => await readAnswers(context, [path], trustDraft, [held]),
         ({ own, releases }) => {
           const [entry] = releases.map((one) => one.entry)
           if (entry === undefined) return own.length === 1 ? null : 'an answer to nothing'
           const [key, signature] = [entry.bytes.slice(0, 32), entry.bytes.slice(32, 96)]
           const message = release.canonical
           const isSigned = sodium.crypto_sign_verify_detached(signature, message, key)
-          return isSigned ? null : 'an answer nobody signed'
+          return isSigned ? null : 'invalid answer signature'
         }
       )
     }
@@ -120,7 +120,7 @@ const readers: readonly Reader[] = [
     good: cards,
     read: async (line) =>
       await attempt(
-        async () => await readCard(await deskWith(line), path),
+        async () => await readCard(await contextWith(line), path),
         (card) => {
           const message = cardCanonical(card)
           const { signature, key } = card
@@ -130,9 +130,9 @@ const readers: readonly Reader[] = [
               line
             )
           )
-            return 'a card of other bytes'
+            return 'non-canonical card'
           const isSigned = sodium.crypto_sign_verify_detached(signature, message, key)
-          return isSigned ? null : 'a card nobody signed'
+          return isSigned ? null : 'invalid card signature'
         }
       )
   },
@@ -141,24 +141,24 @@ const readers: readonly Reader[] = [
     read: async (line) =>
       await attempt(
         () => decodeInviteFile(fromLine(line, 'invite')),
-        (file) => (same(encodeInviteFile(file), line) ? null : 'an invite of other bytes')
+        (file) => (same(encodeInviteFile(file), line) ? null : 'non-canonical invite')
       )
   }
 ]
 
-async function sanityOfPapers(): Promise<void> {
+async function sanityOfFiles(): Promise<void> {
   for (const { good, read } of readers) {
     for (const bytes of good) {
       const { taken, fault } = await read(toLine(bytes))
-      demand(taken && fault === null, 'a good paper is refused')
+      demand(taken && fault === null, 'a valid file is rejected')
     }
   }
 }
 
-async function runPapers(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runFiles(dice: Dice, offered: Offered): Promise<Outcome> {
   const reader = dice.pick(readers)
   const bytes = dice.pick(reader.good)
-  offered.what = 'a paper'
+  offered.what = 'a signer file'
   offered.bytes = mutatedLine(bytes, dice)
   return await reader.read(offered.bytes)
 }
@@ -178,13 +178,13 @@ function mutatedLine(bytes: Bytes, dice: Dice): Bytes {
   }
 }
 
-/** A card with another field, signed by its own key, by a stranger's, or as the old one was. */
+/** Mutates a card and signs it with its own key, another key or the old signature. */
 function otherCard(dice: Dice): Bytes {
   const card = mutateValue(dice.chance(1, 2) ? fields : drawn, dice)
   const old = dice.pick(cards).slice(-64)
-  const hands = [person(7), person(8), null]
-  const hand = dice.pick(hands)
-  const bytes = written(() => encodeCard(card, (c) => (hand === null ? old : sign(c, hand))))
+  const signers = [person(7), person(8), null]
+  const signer = dice.pick(signers)
+  const bytes = written(() => encodeCard(card, (c) => (signer === null ? old : sign(c, signer))))
   return bytes ?? mutateBytes(dice.pick(cards), dice)
 }
 
@@ -207,11 +207,11 @@ async function runJoin(dice: Dice, offered: Offered): Promise<Outcome> {
     : mutateBytes(fromText(text), dice)
   offered.what = 'a join string'
   offered.bytes = mutated
-  const given = toText(mutated)
+  const input = toText(mutated)
   return await attempt(
-    () => parseJoin(given),
+    () => parseJoin(input),
     ({ network: net, checkpoint }) => {
-      if (formatJoin(net, checkpoint) !== given.replaceAll(/\s/g, ''))
+      if (formatJoin(net, checkpoint) !== input.replaceAll(/\s/g, ''))
         return 'it was read as another text'
       const version = checkpoint?.version ?? 1
       const isSound = Number.isSafeInteger(version) && version > 0 && !equal(net, alloc(0))

@@ -19,11 +19,11 @@ import { Dice } from './dice.ts'
 import { mutateBytes, mutateValue, splice } from './mutate.ts'
 import { attempt, demand, type Offered, type Outcome, type Target } from './outcome.ts'
 
-/** Patches: their bytes, and their streams before they are packed. */
+/** Fuzzes patch bytes and their uncompressed streams. */
 export const patches: Target = { name: 'patches', weight: 8, sanity, run: runPatch }
-/** Tree cores: a block, a signed number, or a list of files that somebody signed. */
+/** Fuzzes tree core blocks and the signed artifact fields. */
 export const cores: Target = { name: 'tree cores', weight: 6, sanity, run: runCore }
-/** Local trees that are not what they were: a saving, or the end of a patch, and nothing else. */
+/** Corrupts a local base tree, which may fail a patch but must never yield a wrong tree. */
 export const locals: Target = { name: 'local trees', weight: 2, sanity, run: runLocal }
 
 const into = '/stage/op/tree'
@@ -45,30 +45,30 @@ interface Sample {
   readonly streams: readonly Stream[]
 }
 
-/** Packing costs most of a run: what is not mutated is packed once. */
+/** Caches the compressed form, since compression dominates a run. */
 interface Stream {
   readonly bytes: Bytes
   readonly packed: PackedStream
 }
 
-interface Scene {
+interface Fixture {
   readonly disk: MemoryDisk
   readonly trees: readonly Tree[]
   readonly samples: readonly Sample[]
 }
 
-let scene: Promise<Scene> | null = null
+let fixture: Promise<Fixture> | null = null
 
-async function sceneOnce(): Promise<Scene> {
-  scene ??= makeScene()
-  return await scene
+async function getFixture(): Promise<Fixture> {
+  fixture ??= makeFixture()
+  return await fixture
 }
 
-async function makeScene(): Promise<Scene> {
+async function makeFixture(): Promise<Fixture> {
   const disk = new MemoryDisk()
   const dice = new Dice('trees', 0)
   const code = letters(dice, 6_000)
-  const old = await lay(disk, '/v/old', [
+  const old = await writeTree(disk, '/v/old', [
     ['aa/one', letters(dice, 700)],
     ['aa/two', code],
     ['bin', letters(dice, 3_000)],
@@ -77,11 +77,11 @@ async function makeScene(): Promise<Scene> {
     ['nothing', new Uint8Array(0)],
     ['to', { link: 'aa/one' }]
   ])
-  const now = await lay(disk, '/v/now', [
+  const now = await writeTree(disk, '/v/now', [
     ['aa/new', letters(dice, 300)],
     ['aa/one', letters(dice, 900)],
-    ['aa/two', spoiled(code)],
-    ['bb/two', spoiled(code)],
+    ['aa/two', withEdits(code)],
+    ['bb/two', withEdits(code)],
     ['bin', letters(dice, 3_000)],
     ['void', new Uint8Array(0)],
     ['to', { link: 'aa/new' }]
@@ -104,12 +104,12 @@ function letters(dice: Dice, size: number): Bytes {
   return dice.bytes(size).map((byte) => 97 + (byte % 7))
 }
 
-function spoiled(bytes: Bytes): Bytes {
+function withEdits(bytes: Bytes): Bytes {
   const other = bytes.map((byte, i) => (i % 601 === 7 ? 90 : byte))
   return concat([other.subarray(0, 2_000), fromText('put in between'), other.subarray(2_000)])
 }
 
-async function lay(disk: MemoryDisk, folder: string, spec: Spec): Promise<Tree> {
+async function writeTree(disk: MemoryDisk, folder: string, spec: Spec): Promise<Tree> {
   for (const [path, content] of spec) {
     const at = `${folder}/${path}`
     if (content === null) await disk.makeFolder(at)
@@ -127,7 +127,7 @@ async function lay(disk: MemoryDisk, folder: string, spec: Spec): Promise<Tree> 
   return { folder, manifest, manifestBytes, artifact, blocks }
 }
 
-/** The streams of a patch, unpacked, in the order in which they lie. */
+/** Decompresses a patch's streams in order. */
 async function streamsOf(patch: Bytes): Promise<readonly Stream[]> {
   const { size, delta, windows } = decodePrefix(patch)
   const descs: readonly Desc[] = [
@@ -144,17 +144,17 @@ async function streamsOf(patch: Bytes): Promise<readonly Stream[]> {
 }
 
 async function sanity(): Promise<void> {
-  const { disk, samples, trees } = await sceneOnce()
+  const { disk, samples, trees } = await getFixture()
   for (const { from, to, patch, streams } of samples) {
     const work = disk.fork()
     await applied(work, patch, from, to.artifact)
-    demand((await unlike(work, to)) === null, 'a good patch')
-    demand(equal(joined(patch, streams), patch), 'streams make the patch they came from')
+    demand((await treeMismatch(work, to)) === null, 'a good patch')
+    demand(equal(reassemble(patch, streams), patch), 'streams make the patch they came from')
   }
   for (const tree of trees) {
     const work = disk.fork()
     await unpacked(work, tree.blocks, tree.artifact)
-    demand((await unlike(work, tree)) === null, 'a good tree core')
+    demand((await treeMismatch(work, tree)) === null, 'a good tree core')
   }
 }
 
@@ -162,8 +162,8 @@ async function packed(bytes: Bytes): Promise<Stream> {
   return { bytes, packed: await packStream(bytes) }
 }
 
-/** The patch again, of these streams. */
-function joined(patch: Bytes, streams: readonly Stream[]): Bytes {
+/** Re-encodes the patch with the given streams. */
+function reassemble(patch: Bytes, streams: readonly Stream[]): Bytes {
   const prefix = decodePrefix(patch)
   const [delta, ...rest] = streams.map((one) => one.packed)
   const windows = prefix.windows.map(({ source, targetSize }, i) => {
@@ -178,16 +178,16 @@ function joined(patch: Bytes, streams: readonly Stream[]): Bytes {
 type FourStreams = readonly [PackedStream, PackedStream, PackedStream, PackedStream]
 
 async function runPatch(dice: Dice, offered: Offered): Promise<Outcome> {
-  const { disk, samples } = await sceneOnce()
+  const { disk, samples } = await getFixture()
   const { from, to, patch, streams } = dice.pick(samples)
   offered.what = 'a patch'
   offered.bytes = await mutatedPatch({ patch, streams, other: dice.pick(samples).patch }, dice)
   const work = disk.fork()
   const outcome = await attempt(
     async () => await applied(work, offered.bytes, from, to.artifact),
-    async () => await unlike(work, to)
+    async () => await treeMismatch(work, to)
   )
-  return clean(work, outcome)
+  return checkCleanup(work, outcome)
 }
 
 interface Parts {
@@ -201,7 +201,7 @@ async function mutatedPatch({ patch, streams, other }: Parts, dice: Dice): Promi
   if (dice.chance(1, 10)) return splice(patch, other, dice)
   const at = dice.chance(1, 3) ? 0 : dice.below(streams.length)
   const changed = await packed(mutateStream(streams[at]!.bytes, dice))
-  return joined(patch, streams.with(at, changed))
+  return reassemble(patch, streams.with(at, changed))
 }
 
 const hostile = [
@@ -215,7 +215,7 @@ const hostile = [
   'CON/on'
 ]
 
-/** In a tree delta also a path that leads out. */
+/** Mutates bytes or, in a tree delta, inserts an unsafe path. */
 function mutateStream(stream: Bytes, dice: Dice): Bytes {
   const at = find(stream, fromText('aa/'))
   if (at === -1 || dice.chance(1, 2)) return mutateBytes(stream, dice)
@@ -233,7 +233,7 @@ function find(bytes: Bytes, part: Bytes): number {
 }
 
 async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
-  const { disk, trees } = await sceneOnce()
+  const { disk, trees } = await getFixture()
   const tree = dice.pick(trees)
   const at = dice.below(tree.blocks.length)
   const block = dice.chance(1, 8)
@@ -247,13 +247,13 @@ async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
   const work = disk.fork()
   const outcome = await attempt(
     async () => await unpacked(work, others, { ...signed, platform: 'linux-x64' }, reuse),
-    async () => await unlike(work, tree)
+    async () => await treeMismatch(work, tree)
   )
-  return clean(work, outcome)
+  return checkCleanup(work, outcome)
 }
 
 async function runLocal(dice: Dice, offered: Offered): Promise<Outcome> {
-  const { disk, samples } = await sceneOnce()
+  const { disk, samples } = await getFixture()
   const { from, to, patch } = samples[dice.below(2)]!
   const work = disk.fork()
   const files = work.files().filter((path) => path.startsWith(`${from!.folder}/`))
@@ -265,16 +265,16 @@ async function runLocal(dice: Dice, offered: Offered): Promise<Outcome> {
   offered.bytes = bytes
   const damaged = work.fork()
   if (dice.chance(1, 2)) {
-    // Chunks never fail by what lies here: they are worth a look, no more.
+    // Chunk reuse is only an optimization, so local damage must not make it fail.
     await unpacked(damaged, to.blocks, to.artifact, [from!.folder])
-    const fault = outside(damaged) ?? (await unlike(damaged, to))
+    const fault = findStrayWrite(damaged) ?? (await treeMismatch(damaged, to))
     return { codes: [], taken: true, fault }
   }
   const outcome = await attempt(
     async () => await applied(damaged, patch, from, to.artifact),
-    async () => await unlike(damaged, to)
+    async () => await treeMismatch(damaged, to)
   )
-  return clean(damaged, outcome)
+  return checkCleanup(damaged, outcome)
 }
 
 async function applied(
@@ -300,20 +300,20 @@ async function unpacked(
   await unpackTree(disk, { artifact, readBlock, into, reuse })
 }
 
-/** What was accepted is the one tree that was signed, byte for byte. */
-async function unlike(disk: MemoryDisk, to: Tree): Promise<string | null> {
+/** Returns a violation unless the unpacked tree equals the signed one. */
+async function treeMismatch(disk: MemoryDisk, to: Tree): Promise<string | null> {
   const found = encodeManifest(await scanTree(disk, into))
-  return equal(found, to.manifestBytes) ? null : 'it took another tree than the signed one'
+  return equal(found, to.manifestBytes) ? null : 'accepted a tree other than the signed one'
 }
 
-function clean(disk: MemoryDisk, outcome: Outcome): Outcome {
+function checkCleanup(disk: MemoryDisk, outcome: Outcome): Outcome {
   const left = outcome.taken ? [] : disk.files().filter((path) => path.startsWith('/stage/'))
-  const fault = left.length > 0 ? `a refusal left ${left.join(' ')}` : outside(disk)
+  const fault = left.length > 0 ? `a refusal left ${left.join(' ')}` : findStrayWrite(disk)
   return { ...outcome, fault: outcome.fault ?? fault }
 }
 
 /** Every change must be inside the stage; its parent may be made. */
-function outside(disk: MemoryDisk): string | null {
+function findStrayWrite(disk: MemoryDisk): string | null {
   const wrong = disk.journal.find((line) => {
     const [, path = ''] = /^\S+ (.*)$/s.exec(line) ?? []
     if (line === 'folder /stage/op') return false

@@ -1,3 +1,4 @@
+/** The fuzz loop and its report. */
 import { alloc, toHex, fromText } from '../../lib/base/bytes.ts'
 import { EXIT, type Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -26,10 +27,10 @@ export const targets: readonly Target[] = [
   journals
 ]
 
-/** Bytes of trees, and what is made of them. */
+/** Targets for trees and patches. */
 export const artifactTargets: readonly Target[] = [patches, cores, indices, locals, manifests]
 
-/** Something that must not be: the seed and the run throw it again, the bytes show it. */
+/** A violation, reproducible from the seed and run number. */
 export interface Failure {
   readonly run: number
   readonly target: string
@@ -42,33 +43,32 @@ export interface Report {
   readonly seed: string
   readonly runs: number
   readonly byTarget: ReadonlyMap<string, number>
-  /** How often each code refused. */
+  /** Rejections by error code. */
   readonly refusals: ReadonlyMap<Code, number>
   readonly alarms: ReadonlyMap<Code, number>
-  /** Mutated inputs that were taken, each lawfully. */
+  /** Mutated inputs that were correctly accepted. */
   readonly lawful: number
-  /** Milliseconds of processor time that the slowest one took, whatever else the machine did. */
+  /** CPU time of the slowest input. */
   readonly slowestMs: number
   readonly failures: readonly Failure[]
-  /** Hash over all outcomes in order: the same seed gives the same. */
+  /** Hash of all outcomes, deterministic for a seed. */
   readonly digest: string
 }
 
 export interface Options {
   readonly seed: string
   readonly runs: number
-  /** Kinds of input; those of trust unless told. */
+  /** Defaults to the trust targets. */
   readonly of?: readonly Target[]
-  /** First run; to look at one alone. */
+  /** Number of the first run, for replay. */
   readonly from?: number
   /** Called after each run with the number of runs done. */
   readonly onRun?: (done: number) => void
 }
 
-/** Failures kept: the first ones say it. */
 const failuresMax = 20
 
-/** Throws `runs` mutated inputs at the product, each alone, and says what became of them. */
+/** Runs `runs` independent mutated inputs and reports the outcomes. */
 export async function fuzz(options: Options): Promise<Report> {
   const { seed, runs, of = targets, from = 0, onRun } = options
   for (const target of of) await target.sanity()
@@ -82,7 +82,7 @@ export async function fuzz(options: Options): Promise<Report> {
     try {
       outcome = await target.run(dice, offered)
     } catch (error) {
-      outcome = { codes: [], taken: false, fault: `crash: ${shown(error)}` }
+      outcome = { codes: [], taken: false, fault: `crash: ${describeError(error)}` }
     }
     const { user, system } = process.cpuUsage(started)
     tally.slowestMs = Math.max(tally.slowestMs, (user + system) / 1_000)
@@ -143,11 +143,11 @@ function choose(of: readonly Target[], dice: Dice): Target {
 }
 
 function unknownCode({ codes, alarms = [] }: Outcome): string | null {
-  const strange = [...codes, ...alarms].find((code) => !(code in EXIT))
-  return strange === undefined ? null : `the code ${strange} is not listed`
+  const unlisted = [...codes, ...alarms].find((code) => !(code in EXIT))
+  return unlisted === undefined ? null : `the code ${unlisted} is not listed`
 }
 
-function shown(error: unknown): string {
+function describeError(error: unknown): string {
   if (isOtaError(error)) return `${error.code} thrown where it is returned: ${error.message}`
   return error instanceof Error ? (error.stack ?? error.message) : String(error)
 }

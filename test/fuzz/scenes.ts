@@ -1,3 +1,4 @@
+/** Valid statements and trust states that the fuzzer starts from. */
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY } from '../../lib/base/units.ts'
 import type { KnownBody } from '../../lib/records/authority/body.ts'
@@ -30,7 +31,7 @@ import {
   type TrustSpec
 } from '../tools/people.ts'
 
-/** A good statement, who signs it rightly, and what it says if this version can read it. */
+/** A valid statement and its signers. `body` is null for unknown types. */
 export interface Sample {
   readonly name: string
   readonly statement: Statement
@@ -38,7 +39,7 @@ export interface Sample {
   readonly body: KnownBody | null
 }
 
-/** What a node believes when the mutated statements come. */
+/** A trust state to submit mutated statements to. */
 export interface Scene {
   readonly name: string
   readonly believed: Believed
@@ -54,7 +55,7 @@ const roles: NonNullable<TrustSpec['roles']> = {
   build: { members: [31, 32, 33] }
 }
 
-/** Any three of five release, two of three are root, person 4 enrols. */
+/** Thresholds: three of five for release, two of three for root. Signer 4 enrols. */
 export const network = foundNetwork({ roles, anchors })
 const id = network.id
 
@@ -71,7 +72,7 @@ const thirdTrust = trustOf(3, { roles: moved, epoch: 2 })
 const strangeTrust = trustOf(5, { roles: { root: { members: [41, 42, 11], threshold: 2 } } })
 const rivalTrust = trustOf(2, { feeds: [] })
 
-const of = (name: string, body: KnownBody, signers: readonly number[]): Sample => ({
+const makeSample = (name: string, body: KnownBody, signers: readonly number[]): Sample => ({
   name,
   body,
   signers,
@@ -85,10 +86,10 @@ const trusts = {
     signers: network.first.entries.map((_, i) => i),
     body: { tag: 'trust', trust: network.trust } as const
   },
-  second: of('trust 2', { tag: 'trust', trust: secondTrust }, [2, 3]),
-  third: of('trust 3', { tag: 'trust', trust: thirdTrust }, [2, 11]),
-  strange: of('trust 5 after a gap', { tag: 'trust', trust: strangeTrust }, [11, 41]),
-  rival: of('trust 2, the rival', { tag: 'trust', trust: rivalTrust }, [1, 3])
+  second: makeSample('trust 2', { tag: 'trust', trust: secondTrust }, [2, 3]),
+  third: makeSample('trust 3', { tag: 'trust', trust: thirdTrust }, [2, 11]),
+  strange: makeSample('trust 5 after a gap', { tag: 'trust', trust: strangeTrust }, [11, 41]),
+  rival: makeSample('trust 2, the rival', { tag: 'trust', trust: rivalTrust }, [1, 3])
 }
 const secondId = idOfStatement(trusts.second.statement)
 const thirdId = idOfStatement(trusts.third.statement)
@@ -98,7 +99,7 @@ const releaseOf = (fields: Partial<Release>): KnownBody => ({
   release: makeRelease(id, fields)
 })
 
-/** Two named drawers, and three signers beside their values. */
+/** A release with two draw values and three signatures. */
 function drawn(name: string, seq: number): Sample {
   const drawers = [5, 6].map((n) => anchors[n - 5]!.key)
   const body = releaseOf({ seq, drawers: drawers.toSorted(byHex), drawNumber: 7 })
@@ -112,14 +113,14 @@ function byHex(a: Bytes, b: Bytes): number {
 }
 
 const releases = {
-  one: of('release 1', releaseOf({}), [1, 2, 3]),
-  two: of('release 2', releaseOf({ seq: 2 }), [2, 3, 4]),
-  twin: of('release 2, the twin', releaseOf({ seq: 2, notes: 'twin' }), [1, 4, 5]),
+  one: makeSample('release 1', releaseOf({}), [1, 2, 3]),
+  two: makeSample('release 2', releaseOf({ seq: 2 }), [2, 3, 4]),
+  twin: makeSample('release 2, the twin', releaseOf({ seq: 2, notes: 'twin' }), [1, 4, 5]),
   drawn: drawn('release 3, drawn', 3),
   reused: drawn('release 4, drawn again', 4),
-  under: of('release 5', releaseOf({ seq: 5, head: headUnder(2, secondId) }), [3, 4, 12]),
-  ahead: of('release 2.1', releaseOf({ epoch: 2, head: headUnder(3, thirdId) }), [2, 4, 5]),
-  later: of('release 6', releaseOf({ seq: 6, ext: [{ tag: 5, bytes: alloc(3) }] }), [1, 2, 3])
+  under: makeSample('release 5', releaseOf({ seq: 5, head: headUnder(2, secondId) }), [3, 4, 12]),
+  ahead: makeSample('release 2.1', releaseOf({ epoch: 2, head: headUnder(3, thirdId) }), [2, 4, 5]),
+  later: makeSample('release 6', releaseOf({ seq: 6, ext: [{ tag: 5, bytes: alloc(3) }] }), [1, 2, 3])
 }
 const [oneId, twoId] = [releases.one, releases.two].map((one) => idOfStatement(one.statement)) as [
   Bytes,
@@ -129,30 +130,30 @@ const controlOf = (release: Bytes, fields: Parameters<typeof makeControl>[2]): K
   tag: 'control',
   control: makeControl(id, release, fields)
 })
-const pause = of('pause', controlOf(oneId, { reason: 'looking' }), [1, 2, 3])
+const pause = makeSample('pause', controlOf(oneId, { reason: 'looking' }), [1, 2, 3])
 const abortFields = { action: 'abort', floor: { tag: 'self' } } as const
 const lifts = [idOfStatement(pause.statement)]
 const others = {
   pause,
-  abort: of('abort', controlOf(twoId, abortFields), [1, 2, 5]),
-  resume: of('resume', controlOf(oneId, { action: 'resume', resume: 1, lifts }), [2, 3, 4]),
-  widen: of('widen', controlOf(oneId, { action: 'widen', resume: 1, stage: 2 }), [2, 3, 4]),
-  era: of('era', { tag: 'era', era: makeEra(id) }, [3, 4, 5]),
-  dated: of(
+  abort: makeSample('abort', controlOf(twoId, abortFields), [1, 2, 5]),
+  resume: makeSample('resume', controlOf(oneId, { action: 'resume', resume: 1, lifts }), [2, 3, 4]),
+  widen: makeSample('widen', controlOf(oneId, { action: 'widen', resume: 1, stage: 2 }), [2, 3, 4]),
+  era: makeSample('era', { tag: 'era', era: makeEra(id) }, [3, 4, 5]),
+  dated: makeSample(
     'era, dated',
     { tag: 'era', era: makeEra(id, { action: 'date', seq: 2, at: testNowMs + 90 * DAY }) },
     [2, 3, 4]
   ),
-  revoke: of(
+  revoke: makeSample(
     'revoke',
     { tag: 'revoke', revoke: makeRevoke(id, nodePair(1_000_002).key, { slots: [3] }) },
     [4]
   ),
-  soft: unread('type 200', 200),
-  hard: unread('type 60', 60)
+  soft: unknownType('type 200', 200),
+  hard: unknownType('type 60', 60)
 }
 
-function unread(name: string, type: number): Sample {
+function unknownType(name: string, type: number): Sample {
   const body = Uint8Array.of(1, 2, 3)
   const canonical = encodeCanonical(id, type, body)
   const signers = [2, 3, 4]
@@ -174,19 +175,19 @@ function part({ statement }: Sample, count: number): Statement {
 const whole = (some: readonly Sample[]): readonly Statement[] =>
   some.map(({ statement }) => statement)
 
-interface Story {
+interface StateSpec {
   readonly name: string
   readonly statements: readonly Statement[]
   readonly checkpoint?: { readonly version: number; readonly id: Bytes }
   readonly nowMs?: number
-  /** Version of the trust it must end with: a scene that came out otherwise would show nothing. */
+  /** The expected final trust version, as a check on the setup. */
   readonly version: number
 }
 
 const { first, second, third, strange, rival } = trusts
 const { one, two, drawn: draws, under } = releases
 const acts = [pause, others.resume, others.widen, others.era, others.revoke, others.soft]
-const stories: readonly Story[] = [
+const specs: readonly StateSpec[] = [
   { name: 'nothing', statements: [], version: 0 },
   { name: 'told a checkpoint', statements: [], checkpoint: point(2, secondId), version: 0 },
   { name: 'trust 1', statements: whole([first]), version: 1 },
@@ -221,32 +222,32 @@ function point(version: number, trustId: Bytes): { version: number; id: Bytes } 
   return { version, id: trustId }
 }
 
-/** Every scene, from nothing to a fork; built once. */
-export const scenes: readonly Scene[] = stories.map((story) => {
-  const nowMs = story.nowMs ?? testNowMs
-  let believed = believeNothing(id, story.checkpoint ?? null)
-  for (const statement of story.statements) {
+/** Starting states, from empty to forked. */
+export const scenes: readonly Scene[] = specs.map((spec) => {
+  const nowMs = spec.nowMs ?? testNowMs
+  let believed = believeNothing(id, spec.checkpoint ?? null)
+  for (const statement of spec.statements) {
     const verdict = admit(believed, statement, nowMs)
     if ('believed' in verdict && verdict.believed !== null) believed = verdict.believed
   }
   const version = believed.trust?.body.version ?? 0
-  if (version !== story.version) throw new Error(`scene "${story.name}" ends at trust ${version}`)
-  return { name: story.name, believed, nowMs }
+  if (version !== spec.version) throw new Error(`scene "${spec.name}" ends at trust ${version}`)
+  return { name: spec.name, believed, nowMs }
 })
 
-/** Every trust a scene may rest on, by the hex of its id, as it was written, not as it was read. */
+/** The original trust bodies by hex id, independent of the decoder. */
 export const writtenTrusts: ReadonlyMap<string, Trust> = new Map(
   [first, second, third, strange, rival].map(({ statement, body }) => {
     return [toHex(idOfStatement(statement)), (body as Extract<Body, { tag: 'trust' }>).trust]
   })
 )
 
-/** The samples that a node at the very beginning takes, in an order in which it takes them all. */
+/** A sequence that a new node admits in full. */
 export const wholeLife: readonly Statement[] = whole([
   first, one, two, draws, ...acts, second, under, others.abort
 ]) // prettier-ignore
 
-/** One person's signature on canonical bytes that no writer of ours made. */
+/** Signs arbitrary canonical bytes as signer `n`. */
 export function signBytes(canonical: Bytes, n: number): Statement['entries'][number] {
   const bare = { network: id, type: 0, body: canonical, canonical, entries: [] }
   return entryOf(bare, n)

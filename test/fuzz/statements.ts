@@ -28,7 +28,7 @@ import {
   type Scene
 } from './scenes.ts'
 
-/** Authority statements against what a node believes, through decoder and admission. */
+/** Fuzzes statement decoding and admission. */
 export const statements: Target = { name: 'statements', weight: 60, sanity, run }
 
 const foreign = foundNetwork({ name: 'elsewhere' })
@@ -40,7 +40,7 @@ function sanity(): void {
     demand(verdict.tag === 'admitted', `a good statement is ${verdict.tag}`)
     if (verdict.tag === 'admitted') believed = verdict.believed
   }
-  demand(unlawful(believeNothing(network.id), believed) === null, 'the oracle blames a good life')
+  demand(unlawful(believeNothing(network.id), believed) === null, 'the oracle rejects valid input')
 }
 
 function run(dice: Dice, offered: Offered): Outcome {
@@ -48,10 +48,10 @@ function run(dice: Dice, offered: Offered): Outcome {
   const codes = new Set<Code>()
   const alarms = new Set<Code>()
   let { believed } = scene
-  // Now and then several in a row: halves of one statement unite, trusts follow each other.
+  // Sometimes submit several, to exercise signature merging and trust succession.
   for (let left = dice.chance(1, 5) ? 3 : 1; left > 0; left--) {
     const sample = dice.pick(samples)
-    const bytes = dice.pick(ways)(sample, dice, codes)
+    const bytes = dice.pick(mutators)(sample, dice, codes)
     offered.bytes = bytes
     offered.what = `${sample.name} on "${scene.name}"`
     const before = believed
@@ -60,7 +60,7 @@ function run(dice: Dice, offered: Offered): Outcome {
     else {
       if ('code' in verdict) codes.add(verdict.code)
       if (verdict.tag === 'admitted' && verdict.alarm !== null) alarms.add(verdict.alarm)
-      believed = beliefAfter(before, verdict)
+      believed = stateAfter(before, verdict)
       const fault = unlawful(before, believed)
       if (fault !== null) return { codes: [...codes], taken: true, fault }
     }
@@ -78,32 +78,32 @@ function offer(believed: Believed, bytes: Bytes, { nowMs }: Scene): Verdict | Co
   }
 }
 
-function beliefAfter(before: Believed, verdict: Verdict): Believed {
+function stateAfter(before: Believed, verdict: Verdict): Believed {
   if (verdict.tag === 'refused' || verdict.tag === 'known') return before
   return verdict.believed ?? before
 }
 
-type Way = (sample: Sample, dice: Dice, codes: Set<Code>) => Bytes
+type Mutator = (sample: Sample, dice: Dice, codes: Set<Code>) => Bytes
 
-const asItIs: Way = ({ statement }) => wire(statement)
+const unchanged: Mutator = ({ statement }) => wire(statement)
 
-const ways: readonly Way[] = [
-  (sample, dice, codes) => mutateBytes(asItIs(sample, dice, codes), dice),
-  (sample, dice, codes) => mutateBytes(asItIs(sample, dice, codes), dice),
+const mutators: readonly Mutator[] = [
+  (sample, dice, codes) => mutateBytes(unchanged(sample, dice, codes), dice),
+  (sample, dice, codes) => mutateBytes(unchanged(sample, dice, codes), dice),
   ({ statement }, dice) => splice(wire(statement), wire(dice.pick(samples).statement), dice),
-  otherEntries,
-  otherEntries,
-  otherBytesSigned,
-  otherBytesSigned,
-  otherBytesSigned,
-  otherValueSigned,
-  otherValueSigned,
-  otherValueSigned,
-  otherPlaceSigned
+  mutateEntries,
+  mutateEntries,
+  mutateBody,
+  mutateBody,
+  mutateBody,
+  mutateField,
+  mutateField,
+  mutateField,
+  mutateEnvelope
 ]
 
-/** The bytes stay, the signatures do not. */
-function otherEntries({ statement, signers }: Sample, dice: Dice): Bytes {
+/** Mutates only the signatures. */
+function mutateEntries({ statement, signers }: Sample, dice: Dice): Bytes {
   const { entries, canonical } = statement
   const at = dice.below(entries.length)
   const one = entries[at] ?? signBytes(canonical, 1)
@@ -137,8 +137,8 @@ function otherEntries({ statement, signers }: Sample, dice: Dice): Bytes {
   }
 }
 
-/** The body's bytes are changed, the envelope is right again and somebody signs it. */
-function otherBytesSigned({ statement, signers }: Sample, dice: Dice): Bytes {
+/** Mutates the body bytes and re-signs them in a valid envelope. */
+function mutateBody({ statement, signers }: Sample, dice: Dice): Bytes {
   const other = dice.pick(samples).statement.body
   const body = dice.chance(1, 4)
     ? splice(statement.body, other, dice)
@@ -146,13 +146,13 @@ function otherBytesSigned({ statement, signers }: Sample, dice: Dice): Bytes {
   return signedBy(statement, { ...statement, body }, { signers, dice })
 }
 
-/** A field is changed; a writer that checks nothing stands in where ours refuses. */
-function otherValueSigned(
+/** Mutates a field, falling back to an unchecked encoder if needed. */
+function mutateField(
   { statement, signers, body }: Sample,
   dice: Dice,
   codes: Set<Code>
 ): Bytes {
-  if (body === null) return otherBytesSigned({ name: '', statement, signers, body }, dice)
+  if (body === null) return mutateBody({ name: '', statement, signers, body }, dice)
   const mutated = mutateValue(body, dice)
   const written = writeBody(mutated, codes)
   return signedBy(statement, { ...statement, body: written ?? statement.body }, { signers, dice })
@@ -173,23 +173,23 @@ function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
   }
 }
 
-/** Another type, or another network, around the same body. */
-function otherPlaceSigned({ statement, signers }: Sample, dice: Dice): Bytes {
+/** Changes the type or network around the same body. */
+function mutateEnvelope({ statement, signers }: Sample, dice: Dice): Bytes {
   const type = dice.chance(1, 2) ? dice.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
   const nets = [network.id, foreign.id, new Uint8Array(32), statement.network]
   return signedBy(statement, { ...statement, type, network: dice.pick(nets) }, { signers, dice })
 }
 
-interface Hands {
+interface SigningOptions {
   readonly signers: readonly number[]
   readonly dice: Dice
 }
 
-/** Signed again: by all who may, one short, by strangers, by both, or not again at all. */
-function signedBy(old: Statement, parts: Statement, { signers, dice }: Hands): Bytes {
+/** Signs with a quorum, too few keys, unknown keys or a mix, or keeps the old signatures. */
+function signedBy(old: Statement, parts: Statement, { signers, dice }: SigningOptions): Bytes {
   const head = canonicalOf(parts.network, parts.type, parts.body)
-  const by = (people: readonly number[]): readonly Entry[] =>
-    people.map((n) => signBytes(head, n === 0 ? 1 : n))
+  const by = (keys: readonly number[]): readonly Entry[] =>
+    keys.map((n) => signBytes(head, n === 0 ? 1 : n))
   const strangers = signers.map((_, i) => 70 + i)
   const choices = [
     () => by(signers),
@@ -203,7 +203,7 @@ function signedBy(old: Statement, parts: Statement, { signers, dice }: Hands): B
   return envelope(parts.network, parts.type, parts.body, dice.pick(choices)())
 }
 
-/** C without any of the limits that a writer of ours keeps. */
+/** Encodes canonical bytes without enforcing limits. */
 function canonicalOf(net: Bytes, type: number, body: Bytes): Bytes {
   const writer = new Writer('lax statement')
   writer.raw(fromText('upswell/statement/1'))

@@ -6,25 +6,25 @@ import { unlawful } from './oracle.ts'
 import { network, samples, scenes } from './scenes.ts'
 import { believeNothing } from '../../lib/trust/belief/settle.ts'
 
-/** The short run of every test run; `npm run test:trust -- --seed X` throws 100,000. */
+/** A short run. `npm run test:trust -- --seed X` does 100,000. */
 const runs = 3_000
-/** The long run must see 25; of 3,000 inputs the rarest may be missing. */
+/** The long run requires 25 codes; a short one may miss the rarest. */
 const codesMin = 22
 
-test('three thousand mutated inputs: no crash, nothing taken unlawfully', async (t) => {
+test('3,000 mutated inputs cause no crash or wrong acceptance', async (t) => {
   const report = await fuzz({ seed: 'npm test', runs })
   for (const { run, target, what, why, hex } of report.failures) {
     t.fail(`run ${run}, ${target}, ${what}: ${why}; bytes ${hex}`)
   }
   t.is(report.failures.length, 0)
-  t.is(report.byTarget.size, targets.length, 'every kind of input was thrown')
+  t.is(report.byTarget.size, targets.length, 'every target ran')
   const codes = [...report.refusals.keys()]
   t.ok(codes.length >= codesMin, `${codes.length} codes: ${codes.toSorted().join(' ')}`)
   for (const code of codes) t.ok(code in EXIT, code)
   t.ok(report.lawful > 0, 'some changes leave a statement with its quorum')
 })
 
-test('the same seed throws the same, another seed throws others', async (t) => {
+test('runs are determined by their seed', async (t) => {
   const first = await fuzz({ seed: 'x', runs: 200 })
   const again = await fuzz({ seed: 'x', runs: 200 })
   const other = await fuzz({ seed: 'y', runs: 200 })
@@ -32,10 +32,10 @@ test('the same seed throws the same, another seed throws others', async (t) => {
   t.unlike(other.digest, first.digest)
 })
 
-test('the oracle sees what admission would have to miss', (t) => {
+test('the oracle detects a missing signature', (t) => {
   const { believed } = scenes.find(({ name }) => name === 'trust 1 and its life')!
   const nothing = believeNothing(network.id)
-  t.is(unlawful(nothing, believed), null, 'a good life is lawful')
+  t.is(unlawful(nothing, believed), null, 'a valid history passes')
   for (const { tag } of [...believed.held.values()].map(({ any }) => any)) {
     const short = withFewer(believed, tag)
     t.ok(unlawful(nothing, short), `a ${tag} with one signature too few`)
@@ -43,7 +43,7 @@ test('the oracle sees what admission would have to miss', (t) => {
   t.is(samples.length, 22)
 })
 
-/** The belief, had one statement of this kind been taken with a signature less. */
+/** Removes a signature from one statement of the given kind. */
 function withFewer(believed: Believed, tag: string): Believed {
   const [hex, held] = [...believed.held].find(([, { any }]) => any.tag === tag)!
   const { statement } = held.any.known

@@ -2,12 +2,11 @@ import { floodWire } from './wire.ts'
 import { readFlags } from '../tools/flags.ts'
 
 /**
- * A flood of malformed messages of our channel against one node on loopback:
+ * Sends malformed gossip messages to one node on loopback:
  *
  *   npm run test:wire -- --seed X [--messages 100000]
  *
- * No handler throws, memory stays, and two honest peers go on talking through the node, never
- * waiting for two seconds.
+ * Fails if a handler throws, memory grows or an honest peer waits more than two seconds.
  */
 const { values } = readFlags({
   options: {
@@ -20,7 +19,7 @@ const slowestMs = 2_000
 const growthMax = 64 * 2 ** 20
 const closers: (() => unknown)[] = []
 let shown = 0
-const faults: string[] = []
+const problems: string[] = []
 const mib = (bytes: number): string => (bytes / 2 ** 20).toFixed(0)
 
 for (const patient of [true, false]) {
@@ -38,9 +37,9 @@ for (const patient of [true, false]) {
     }
   )
   const [warm, end] = report.held
-  if (report.handlerFaults > 0) faults.push(`${report.handlerFaults} handlers threw`)
-  if (end - warm > growthMax) faults.push(`memory grew by ${mib(end - warm)} MiB`)
-  if (report.slowestProbeMs > slowestMs) faults.push('an honest peer waited too long')
+  if (report.handlerFaults > 0) problems.push(`${report.handlerFaults} handlers threw`)
+  if (end - warm > growthMax) problems.push(`memory grew by ${mib(end - warm)} MiB`)
+  if (report.slowestProbeMs > slowestMs) problems.push('an honest peer waited too long')
   process.stdout.write(
     `${patient ? 'slow' : 'flood'}: ${report.sent.toLocaleString('en')} malformed messages over ` +
       `${report.connections} connections, ${report.rejects} read to a fault, ${report.cut} cut\n` +
@@ -50,5 +49,5 @@ for (const patient of [true, false]) {
   )
   for (const close of closers.splice(0).toReversed()) await close()
 }
-process.stdout.write(faults.length === 0 ? 'ok\n' : `not ok: ${faults.join('; ')}\n`)
-process.exitCode = faults.length === 0 ? 0 : 1
+process.stdout.write(problems.length === 0 ? 'ok\n' : `not ok: ${problems.join('; ')}\n`)
+process.exitCode = problems.length === 0 ? 0 : 1

@@ -10,24 +10,23 @@ import { item, makeNetwork, makeNode, until } from '../net/world.ts'
 import { Dice } from './dice.ts'
 import { mutateBytes, splice } from './mutate.ts'
 
-/** Messages of one connection: a node hangs up long before, and the rest arrives at nobody. */
+/** Messages per connection. A node normally disconnects much earlier. */
 const perConnection = 250
 const numbers = Object.values(FRAME)
 
-/** What a flood of malformed messages did to a node. */
 export interface WireReport {
   readonly sent: number
-  /** Frames that came as far as a reader of the node, most of which it refused. */
+  /** Frames that the node rejected. */
   readonly rejects: number
   readonly connections: number
-  /** Times that the node ended a connection of the flood. */
+  /** Connections that the node closed. */
   readonly cut: number
-  /** Statements of an honest peer that arrived at another through the node, meanwhile. */
+  /** Honest messages relayed through the node during the flood. */
   readonly probes: number
   readonly slowestProbeMs: number
   readonly handlerFaults: number
   readonly cpuS: number
-  /** Bytes on the heap and beside it after the first tenth and at the end, garbage collected. */
+  /** Heap and external bytes after the first tenth of the flood and at its end. */
   readonly held: readonly [number, number]
 }
 
@@ -35,16 +34,16 @@ interface Flood {
   readonly seed: string
   readonly messages: number
   /**
-   * The clock of the node leaps eleven minutes whenever it is read: to it each message comes alone,
-   * so that no bucket is empty, nobody is banned, and every message is read to its fault.
+   * Advances the node's clock by eleven minutes on every read, so rate limits and bans never apply
+   * and every message is parsed.
    */
   readonly patient: boolean
   readonly onProgress?: (sent: number) => void
 }
 
 /**
- * A raw peer, with a new key each time it is banned, sends malformed messages of our channel to one
- * node between two honest ones, which go on talking through it (docs/gossip.md).
+ * Sends malformed frames to a node that relays between two honest peers, reconnecting with a new
+ * key after each ban.
  */
 export async function floodWire(
   t: { teardown(fn: () => unknown): void },
@@ -68,20 +67,20 @@ export async function floodWire(
     const rogue = await dialAsRogue(own, network, { address })
     await greeted(rogue)
     connections++
-    const say = item(1, 10_000 + connections)
+    const probe = item(1, 10_000 + connections)
     const count = Math.min(perConnection, messages - sent)
     sendMalformed(rogue, { seed, from: sent, count })
     sent += count
     const begun = performance.now()
-    left.wire.publish(say)
-    await until('an honest statement at the far end', () => right.pool.has(say))
+    left.wire.publish(probe)
+    await until('an honest statement at the far end', () => right.pool.has(probe))
     probes++
     slowestProbeMs = Math.max(slowestProbeMs, performance.now() - begun)
     if (!patient) await until('the flood is cut', () => rogue.gone)
     if (rogue.gone) cut++
     else rogue.stream.destroy()
     for (const close of closers) await close()
-    // Counted and let go: what the test keeps is no memory of the node's.
+    // Clear the events so they do not count towards memory use.
     const events = [...node.events]
     node.events.length = 0
     rejected += rejects(events)
@@ -103,7 +102,7 @@ export async function floodWire(
   }
 }
 
-/** What is held by this process; garbage goes first where `--expose-gc` lets us. */
+/** Bytes in use, after garbage collection if `--expose-gc` is set. */
 function heldBytes(): number {
   for (let times = 0; times < 4; times++) globalThis.gc?.()
   const { heapUsed, external } = memoryUsage()
@@ -129,7 +128,7 @@ function sendMalformed(
   }
 }
 
-/** A frame of some kind, changed or made of two, under any number. */
+/** Random bytes, two spliced frames or one mutated frame. */
 function malformed(dice: Dice): Bytes {
   const { bytes } = dice.pick(samples)
   switch (dice.below(4)) {

@@ -1,5 +1,4 @@
-// A bundle's head, the order of its papers, a mirror's index and the table before the blocks of a
-// core: one encoding each, and every other form refused.
+// Canonical encodings of bundle headers, record order, mirror indexes and core tables.
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { toHex } from '../../lib/base/bytes.ts'
@@ -38,9 +37,9 @@ const head: fc.Arbitrary<BundleHead> = fc.record({
   cores
 })
 
-function codeOf(deed: () => unknown): string {
+function codeOf(run: () => unknown): string {
   try {
-    deed()
+    run()
     return 'none'
   } catch (error) {
     return isOtaError(error) ? error.code : String(error)
@@ -54,10 +53,10 @@ test('a head has one encoding, whatever the order of its cores', (t) => {
     fc.property(head, (value) => {
       const bytes = encodeBundleHead(value)
       const back = decodeBundleHead(bytes)
-      const turned = { ...value, cores: value.cores.toReversed() }
+      const reversed = { ...value, cores: value.cores.toReversed() }
       return (
         toHex(encodeBundleHead(back)) === toHex(bytes) &&
-        toHex(encodeBundleHead(turned)) === toHex(bytes) &&
+        toHex(encodeBundleHead(reversed)) === toHex(bytes) &&
         back.cores.length === value.cores.length
       )
     }),
@@ -66,7 +65,7 @@ test('a head has one encoding, whatever the order of its cores', (t) => {
   t.pass()
 })
 
-test('a head that is cut, longer, or out of order is refused', (t) => {
+test('rejects a truncated, extended or unsorted header', (t) => {
   const value: BundleHead = {
     network: new Uint8Array(32).fill(1),
     papers: 3,
@@ -117,7 +116,7 @@ test('a head that is cut, longer, or out of order is refused', (t) => {
   )
 })
 
-test('papers stand in the order in which they can be judged', (t) => {
+test('records sort in dependency order', (t) => {
   const network = foundNetwork()
   const trust = readPaper(wire(network.first))
   const release = readPaper(wire(signRelease(network.id, makeRelease(network.id))))
@@ -140,7 +139,7 @@ test('papers stand in the order in which they can be judged', (t) => {
   )
 })
 
-test('a frame says its length in four bytes', (t) => {
+test('frame lengths round-trip', (t) => {
   for (const size of [0, 1, 255, 65_536, 0xffffffff]) {
     t.is(decodeFrameHead(encodeFrameHead(size)), size)
   }
@@ -181,7 +180,7 @@ test('an index of a mirror has one encoding', (t) => {
   }
 })
 
-test('the table of a core has the sizes that the core has', (t) => {
+test('a core table must match the declared sizes', (t) => {
   const leaf = new Uint8Array(32).fill(5)
   const entries = [
     { size: 10, leaf },

@@ -1,20 +1,20 @@
 import { concat, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
 
-/** `bytes` with `remove` of them at `at` replaced. */
+/** Replaces `remove` bytes at offset `at`. */
 export function splice(bytes: Bytes, at: number, remove: number, insert: Bytes | string): Bytes {
   const middle = typeof insert === 'string' ? fromHex(insert) : insert
   return concat([bytes.subarray(0, at), middle, bytes.subarray(at + remove)])
 }
 
-/** Where two encodings first differ: the place of the one field in which their values differ. */
+/** Offset of the first differing byte, used to locate a field. */
 export function place(a: Bytes, b: Bytes): number {
   return a.findIndex((byte, index) => byte !== b[index])
 }
 
-/** `value` with all bytes as hex: what holds them, Buffer or Uint8Array, is no difference. */
+/** Recursively converts bytes to hex, so Buffer and Uint8Array compare equal. */
 export function plain(value: unknown): unknown {
   if (value instanceof Uint8Array) return toHex(value)
   if (Array.isArray(value)) return value.map(plain)
   if (typeof value !== 'object' || value === null) return value
-  return Object.fromEntries(Object.entries(value).map(([key, one]) => [key, plain(one)]))
+  return Object.fromEntries(Object.entries(value).map(([key, field]) => [key, plain(field)]))
 }

@@ -1,3 +1,4 @@
+/** The primitive binary codecs. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { concat, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -27,7 +28,7 @@ const whole = { what: 'value', bytesMax: 100_000 }
 const hexOf = <T>(codec: Codec<T>, value: T): string => toHex(encodeWhole(codec, value, 'value'))
 const read = <T>(codec: Codec<T>, hex: string): T => decodeWhole(codec, fromHex(hex), whole)
 
-test('an integer has one form, the shortest', (t) => {
+test('integers must use their shortest encoding', (t) => {
   const forms: [number, string][] = [
     [0, '00'],
     [0xfc, 'fc'],
@@ -51,7 +52,7 @@ test('an integer has one form, the shortest', (t) => {
   }
 })
 
-test('a number above 2^53 - 1, a fraction or a negative one has no form at all (S24)', (t) => {
+test('rejects out-of-range and fractional numbers (S24)', (t) => {
   for (const hex of ['ff0000000000002000', 'ffffffffffffffffff']) {
     t.is(
       refusalOf(() => read(uint, hex)),
@@ -203,7 +204,7 @@ test('an error names the record, the field and the offset', (t) => {
   }
 })
 
-test('what is kept is a copy: a change of the buffer does not reach it', (t) => {
+test('decoded bytes are copied from the input buffer', (t) => {
   const buffer = fromHex('0102030405')
   const reader = new Reader(buffer, 'value')
   const kept: Bytes = reader.raw(3)
@@ -212,7 +213,7 @@ test('what is kept is a copy: a change of the buffer does not reach it', (t) => 
   t.is(toHex(reader.rest()), '0000')
 })
 
-test('a writer grows to what is written', (t) => {
+test('a writer grows as needed', (t) => {
   const writer = new Writer('value')
   const part = fromHex('ab'.repeat(200))
   for (let n = 0; n < 50; n++) writer.raw(part)
@@ -220,7 +221,7 @@ test('a writer grows to what is written', (t) => {
   t.is(toHex(writer.finish()), 'ab'.repeat(10_000))
 })
 
-test('any value of each form comes back as it was', (t) => {
+test('values round-trip', (t) => {
   fc.assert(
     fc.property(fc.maxSafeNat(), fc.uint8Array({ maxLength: 64 }), (n, bytes) => {
       return (
@@ -249,9 +250,9 @@ test('any value of each form comes back as it was', (t) => {
   t.pass('800 values')
 })
 
-test('bytes that a whole form accepts are the bytes it writes', (t) => {
+test('accepted bytes re-encode identically', (t) => {
   const forms: readonly Codec<unknown>[] = [uint, text(9), list(9, u8), opt(u16), bool, name].map(
-    (codec) => codec as Codec<unknown> // Cast: each is only given back what it gave.
+    (codec) => codec as Codec<unknown> // Each codec only encodes its own output.
   )
   fc.assert(
     fc.property(fc.nat(forms.length - 1), fc.uint8Array({ maxLength: 12 }), (index, bytes) => {

@@ -1,3 +1,4 @@
+/** Checks the wire formats against the committed vectors in fixtures/records. */
 import test, { type TestContext } from 'brittle'
 import { concat, fromHex, toHex } from '../../lib/base/bytes.ts'
 import { criticalExt, decodeBody, encodeBody } from '../../lib/records/authority/body.ts'
@@ -27,13 +28,13 @@ import { bodies, filled, firstTrust, network, noNetwork } from './samples.ts'
 const same = (t: TestContext, a: unknown, b: unknown, message?: string): void =>
   t.alike(plain(a), plain(b), message)
 
-const by = (file: (typeof goldenFiles)[number], name: string) => {
+const findGolden = (file: (typeof goldenFiles)[number], name: string) => {
   const found = goldens(file).find((golden) => golden.name === name)
   if (found === undefined) throw new Error(`no golden "${name}" in ${file}`)
   return { ...found, bytes: fromHex(found.hex) }
 }
 
-test('the committed bytes are those that every sample has now', (t) => {
+test('every sample encodes to its committed bytes', (t) => {
   let compared = 0
   for (const file of goldenFiles) {
     const samples = encodeSamples(file)
@@ -47,7 +48,7 @@ test('the committed bytes are those that every sample has now', (t) => {
 
 test('every golden statement reads back as its sample, with both signatures', (t) => {
   for (const [name, body] of Object.entries(bodies)) {
-    const { bytes, id } = by('statements', name)
+    const { bytes, id } = findGolden('statements', name)
     const statement = decodeStatement(bytes)
     same(t, decodeBody(statement), body, name)
     t.is(toHex(hash([statement.canonical])), id, `${name}: id`)
@@ -67,17 +68,17 @@ test('the first trust has the published size and network id', (t) => {
 })
 
 test('enrol and outcome have the published bodies and ids', (t) => {
-  const enrol = by('evidence', 'enrol')
+  const enrol = findGolden('evidence', 'enrol')
   t.is(toHex(enrol.bytes.subarray(-68, -64)), '01010000')
   t.is(enrol.id, '69b2cd75546401f0f13af60f8979697cabb343ccfc812d2b1e3545f1e36b35bd')
-  const outcome = by('evidence', 'outcome')
+  const outcome = findGolden('evidence', 'outcome')
   t.is(toHex(outcome.bytes.subarray(-72, -64)), '0101000000000000')
   t.is(outcome.id, '7edecc03823937929dfb359252edd3ec69bf78439b885522ab664bd5883012ba')
 })
 
 test('every golden evidence has the published size and reads back in both wire forms', (t) => {
   for (const [name, { draft, bytes }] of Object.entries(evidence)) {
-    const golden = by('evidence', name)
+    const golden = findGolden('evidence', name)
     t.is(golden.bytes.byteLength, bytes, `${name}: size`)
     const read = decodeEvidence(golden.bytes, network)
     const { subject, stage, interval, seq, ttlS, body } = read
@@ -92,8 +93,8 @@ test('every golden evidence has the published size and reads back in both wire f
   }
 })
 
-test('evidence by a certificate nobody knows is not an error but a question', async (t) => {
-  const short = fromHex(by('evidence', 'enrol').short ?? '')
+test('short-form evidence with an unknown certificate decodes to null', async (t) => {
+  const short = fromHex(findGolden('evidence', 'enrol').short ?? '')
   t.is(
     decodeEvidenceBy(short, network, () => null),
     null
@@ -102,9 +103,9 @@ test('evidence by a certificate nobody knows is not an error but a question', as
 })
 
 test('invite and certificate read back alone and together, and fit 1,024 bytes', (t) => {
-  const first = decodeInvite(by('membership', 'invite').bytes)
-  const second = decodeCertificate(by('membership', 'certificate').bytes)
-  const together = by('membership', 'membership').bytes
+  const first = decodeInvite(findGolden('membership', 'invite').bytes)
+  const second = decodeCertificate(findGolden('membership', 'certificate').bytes)
+  const together = findGolden('membership', 'membership').bytes
   const { signature: a, canonical: c, ...inviteFields } = first
   const { signature: b, canonical: d, ...certificateFields } = second
   same(t, inviteFields, invite)
@@ -116,22 +117,22 @@ test('invite and certificate read back alone and together, and fit 1,024 bytes',
     wire: together
   })
   t.is(together[0], 0x75, 'told from evidence by its first byte')
-  t.is(toHex(hash([d])), by('membership', 'certificate').id, 'id of the certificate')
+  t.is(toHex(hash([d])), findGolden('membership', 'certificate').id, 'id of the certificate')
 })
 
 test('request, answer, card and invite file read back', (t) => {
-  const request = decodeRequest(by('people', 'request').bytes)
+  const request = decodeRequest(findGolden('people', 'request').bytes)
   same(t, decodeBody(request), bodies['control, pause'])
   same(t, request.entries, entries)
-  const answer = decodeAnswer(by('people', 'answer').bytes)
+  const answer = decodeAnswer(findGolden('people', 'answer').bytes)
   same(t, answer, { statement: filled(0x21), entry: entries[1] })
-  const card = decodeCard(by('people', 'card').bytes)
+  const card = decodeCard(findGolden('people', 'card').bytes)
   const signature = filled(0x1c, 64)
   same(t, card, { label: 'a', key: filled(5), feed: filled(9), draw: null, signature })
-  same(t, concat([cardCanonical(card), signature]), by('people', 'card').bytes)
-  const drawer = decodeCard(by('people', 'card, drawer').bytes)
+  same(t, concat([cardCanonical(card), signature]), findGolden('people', 'card').bytes)
+  const drawer = decodeCard(findGolden('people', 'card, drawer').bytes)
   same(t, drawer.draw, { root: filled(0x50), first: 4_096 })
-  const file = decodeInviteFile(by('people', 'invite file').bytes)
-  same(t, file.invite, decodeInvite(by('membership', 'invite').bytes))
+  const file = decodeInviteFile(findGolden('people', 'invite file').bytes)
+  same(t, file.invite, decodeInvite(findGolden('membership', 'invite').bytes))
   same(t, [file.seed, file.join], [filled(0x22), { version: 3, trustId: filled(0x33) }])
 })

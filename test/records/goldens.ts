@@ -1,3 +1,4 @@
+/** Reads and generates golden vectors. */
 import { readFileSync } from 'node:fs'
 import { unreachable } from '../../lib/base/assert.ts'
 import { concat, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -43,7 +44,7 @@ export type GoldenFile = (typeof goldenFiles)[number]
 
 /** The committed bytes. */
 export function goldens(file: GoldenFile | 'refused'): readonly Golden[] {
-  // Cast: our own file, written by test/tools/golden.ts.
+  // The file is generated from `encodeSamples` and `refusals`.
   return JSON.parse(readFileSync(`fixtures/records/${file}.json`, 'utf8')) as readonly Golden[]
 }
 
@@ -55,7 +56,7 @@ export const entries: readonly Entry[] = [
   encodeEntry({ key: filled(6), signature: filled(0x16, 64), proof: filled(0x17, 416) })
 ]
 
-/** What the samples encode to now; a test holds it equal to what is committed. */
+/** Encodes the samples with the current code. */
 export function encodeSamples(file: GoldenFile): readonly Golden[] {
   switch (file) {
     case 'statements':

@@ -4,7 +4,7 @@ import type { Trust } from '../../lib/records/authority/trust.ts'
 import { Writer } from '../../lib/records/codec/writer.ts'
 import { policy } from './samples.ts'
 
-/** A trust as it would be written by someone who checks nothing, lists in the order given. */
+/** Encodes a trust without validation or sorting. */
 export function laxTrust(trust: Trust): Bytes {
   const writer = new Writer('lax trust')
   const text = (value: string): void => {

@@ -1,3 +1,4 @@
+/** Parsing and validation of `ota.json`. */
 import { readFile } from 'node:fs/promises'
 import test from 'brittle'
 import * as fc from 'fast-check'
@@ -11,7 +12,7 @@ import type { StateRules } from '../../lib/records/ota-json/types.ts'
 
 type Loose = Readonly<Record<string, unknown>>
 
-const least: Loose = {
+const minimal: Loose = {
   ota: 1,
   name: 'relay',
   start: ['node', 'main.js'],
@@ -19,14 +20,14 @@ const least: Loose = {
 }
 
 const relayed: Loose = {
-  ...least,
+  ...minimal,
   start: ['node', 'bin/http-server', '{tree}/public', '-p', '${PORT}'],
   listen: [{ name: 'http', default: '127.0.0.1:8080' }],
   handover: { class: 'overlap', proxy: 'bytes' },
   health: { probe: { http: 'http:/' } }
 }
 
-const whole: Loose = {
+const complete: Loose = {
   ota: 1,
   name: 'relay',
   version: '2.4.0',
@@ -85,7 +86,7 @@ const whole: Loose = {
 const decode = (value: unknown) =>
   decodeOtaJson(fromText(typeof value === 'string' ? value : JSON.stringify(value)))
 
-/** Path of the refusal; fails the test run if it is not `BAD_TREE` with a hint. */
+/** Returns the path of the validation error, which must be `BAD_TREE` with a hint. */
 const refusedAt = (value: unknown): string => {
   try {
     decode(value)
@@ -97,8 +98,8 @@ const refusedAt = (value: unknown): string => {
   }
 }
 
-test('four keys are enough, every default is at its strict end', (t) => {
-  const ota = decode(least)
+test('four keys are required and defaults are strict', (t) => {
+  const ota = decode(minimal)
   t.is(ota.level, 0)
   t.alike(ota.start, ['node', 'main.js'])
   t.alike([ota.handover.class, ota.handover.proxy, ota.handover.split], ['exclusive', 'off', false])
@@ -115,7 +116,7 @@ test('four keys are enough, every default is at its strict end', (t) => {
 })
 
 test('every key of the format is read, seconds become milliseconds', (t) => {
-  const ota = decode(whole)
+  const ota = decode(complete)
   t.alike(ota.listen, [{ name: 'http', proto: 'tcp', host: '::', port: 8_080, spares: 4 }])
   t.alike(ota.health, {
     probe: { tag: 'http', listen: 'http', path: '/healthz', expect: 204 },
@@ -140,28 +141,28 @@ test('an app behind the relay names its port in the start line', (t) => {
   t.alike(probe, { tag: 'tcp', listen: 'http' }, 'without a probe the first port must accept')
 })
 
-test('each minimum key is asked for by name', (t) => {
+test('a missing required key is named', (t) => {
   for (const key of ['ota', 'name', 'start', 'state']) {
-    const { [key]: _, ...rest } = least
+    const { [key]: _, ...rest } = minimal
     t.is(refusedAt(rest), key)
   }
-  t.is(refusedAt({ ...least, state: {} }), 'state.class')
+  t.is(refusedAt({ ...minimal, state: {} }), 'state.class')
 })
 
-test('an unknown key anywhere is refused, one that begins with x- is nobody’s business', (t) => {
-  t.is(refusedAt({ ...whole, strat: 1 }), '')
-  for (const [key, value] of Object.entries(whole)) {
+test('rejects unknown keys unless they start with x-', (t) => {
+  t.is(refusedAt({ ...complete, strat: 1 }), '')
+  for (const [key, value] of Object.entries(complete)) {
     if (typeof value !== 'object' || value === null || Array.isArray(value)) continue
-    // Their keys are names of the author's.
+    // These sections have user-defined keys.
     if (key === 'env' || key === 'params') continue
-    t.is(refusedAt({ ...whole, [key]: { ...value, extra: 1 } }), key, key)
+    t.is(refusedAt({ ...complete, [key]: { ...value, extra: 1 } }), key, key)
     t.is(
-      refusedAt({ ...whole, [key]: { ...value, 'x-mine': { any: [1, null] } } }),
+      refusedAt({ ...complete, [key]: { ...value, 'x-mine': { any: [1, null] } } }),
       'accepted',
       key
     )
   }
-  t.is(refusedAt({ ...whole, 'x-note': 'hello' }), 'accepted')
+  t.is(refusedAt({ ...complete, 'x-note': 'hello' }), 'accepted')
 })
 
 test('every wrong type or range is refused with its path', (t) => {
@@ -227,7 +228,7 @@ test('every wrong type or range is refused with its path', (t) => {
     ['params.a.restart', { params: { a: { type: 'boolean', restart: 'some' } } }],
     ['', { build: { run: ['make'], out: 'dist' } }]
   ]
-  for (const [path, change] of cases) t.is(refusedAt({ ...least, ...change }), path, path)
+  for (const [path, change] of cases) t.is(refusedAt({ ...minimal, ...change }), path, path)
 })
 
 test('reserved environment is refused from a release, whatever its case', (t) => {
@@ -241,14 +242,14 @@ test('reserved environment is refused from a release, whatever its case', (t) =>
   ]
   for (const name of [...names, 'Path', 'ld_preload', 'HOME', 'PORT', 'PORT_ADMIN']) {
     t.ok(isReservedEnv(name), name)
-    t.is(refusedAt({ ...least, env: { [name]: 'x' } }), `env.${name}`)
+    t.is(refusedAt({ ...minimal, env: { [name]: 'x' } }), `env.${name}`)
   }
   for (const name of ['MODE', 'TZ', 'LANG', 'PORTAL']) t.absent(isReservedEnv(name), name)
-  t.is(refusedAt({ ...least, env: { 'a b': 'x' } }), 'env.a b')
-  t.is(refusedAt({ ...least, env: { MODE: 5 } }), 'env.MODE')
+  t.is(refusedAt({ ...minimal, env: { 'a b': 'x' } }), 'env.a b')
+  t.is(refusedAt({ ...minimal, env: { MODE: 5 } }), 'env.MODE')
 })
 
-test('parts that do not fit each other are refused at the part to change', (t) => {
+test('inconsistent settings are reported at the field to change', (t) => {
   const state = { class: 'snapshot', schema: 2, from: [1] }
   const check = { run: ['node', 'check.js'] }
   const migrate = { run: ['node', 'migrate.js'] }
@@ -274,19 +275,19 @@ test('parts that do not fit each other are refused at the part to change', (t) =
     ['params', { start: ['node', 'main.js', '{params}'] }],
     ['level', { responsibility: { from: 'app' } }]
   ]
-  for (const [path, change] of cases) t.is(refusedAt({ ...least, ...change }), path, path)
+  for (const [path, change] of cases) t.is(refusedAt({ ...minimal, ...change }), path, path)
   t.is(refusedAt({ ...relayed, state: { ...state, shared: true }, check, migrate }), 'accepted')
 })
 
 const rulesOf = (change: object): StateRules =>
   decode({
-    ...least,
+    ...minimal,
     check: { run: ['node', 'check.js'] },
     migrate: { run: ['node', 'migrate.js'] },
     state: { class: 'snapshot', schema: 2, from: [1], ...change }
   }).state
 
-test('a kind of data is added for nothing, and goes only by name', (t) => {
+test('data kinds can be added freely but must be removed explicitly', (t) => {
   const users = { is: 'durable' }
   const cache = { is: 'ephemeral' }
   const store = { is: 'inPlace' }
@@ -303,14 +304,14 @@ test('a kind of data is added for nothing, and goes only by name', (t) => {
     'state schema 1 is not among those it goes on from (none)'
   ])
   t.alike(stateFaults({ schema: 1, rules: null }, rulesOf({})), [], 'nothing else is known')
-  const none = decode(least).state
+  const none = decode(minimal).state
   t.is(stateFaults(before, none).length, 2, 'state that goes whole goes by name too')
   t.alike(stateFaults({ schema: 7, rules: null }, none), [])
 })
 
 const read = (text: string) => decodeCheckResult(fromText(text))
 
-test('what a check says is read as strictly as the file that names it', (t) => {
+test('check output is parsed strictly', (t) => {
   const { schema, kinds } = read('{"schema":2,"kinds":{"users":{"count":3,"hash":"ab"}},"x-at":1}')
   t.alike([schema, kinds.get('users')], [2, { count: 3, hash: 'ab' }])
   t.is(read('{"schema":2}').kinds.size, 0)
@@ -358,19 +359,19 @@ test('it is strict JSON: no comment, no trailing comma, no key twice, UTF-8, bou
   }
 })
 
-test('our strict reader takes what JSON takes, and no other text', (t) => {
+test('the strict parser agrees with JSON.parse', (t) => {
   const spaced = fc.tuple(fc.json({ maxDepth: 4 }), fc.constantFrom(0, 1, '\t'))
   fc.assert(
     fc.property(spaced, ([json, indent]) => {
-      // A key twice is the one thing that JSON.parse takes and we do not; fc.json never writes it.
-      const text = JSON.stringify({ ...least, 'x-any': JSON.parse(json) as unknown }, null, indent)
+      // The parsers differ only on duplicate keys, which fc.json never generates.
+      const text = JSON.stringify({ ...minimal, 'x-any': JSON.parse(json) as unknown }, null, indent)
       return refusedAt(text) === 'accepted'
     }),
     { numRuns: 200 }
   )
   fc.assert(
     fc.property(fc.nat(), fc.string({ maxLength: 3 }), (at, noise) => {
-      const text = JSON.stringify(whole)
+      const text = JSON.stringify(complete)
       const from = at % text.length
       const mixed = text.slice(0, from) + noise + text.slice(from + 1)
       let valid = true
@@ -386,9 +387,9 @@ test('our strict reader takes what JSON takes, and no other text', (t) => {
   t.pass('500 texts')
 })
 
-test('the page about ota.json names every field, and none that does nothing', async (t) => {
+test('the ota.json reference documents every field', async (t) => {
   const page = await readFile('docs/ota-json.md', 'utf8')
-  const names = [...Object.keys(whole), ...Object.keys(whole['handover'] ?? {})]
+  const names = [...Object.keys(complete), ...Object.keys(complete['handover'] ?? {})]
   for (const name of names) t.ok(page.includes(`\`${name}\``), name)
   t.absent(/without effect|not yet/i.test(page))
 })

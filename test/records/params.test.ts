@@ -1,3 +1,4 @@
+/** Validation and carry-over of app parameters. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { fromText, toText } from '../../lib/base/bytes.ts'
@@ -31,7 +32,7 @@ const otaOf = (params: object, change: object = {}): OtaJson => {
 const { params } = otaOf(schema)
 const json = (value: object) => fromText(JSON.stringify(value))
 
-/** Where a value is refused, with what is said about it. */
+/** Returns the validation message for a value. */
 function refusal(value: object): string {
   try {
     decodeParams(json(value), params)
@@ -59,7 +60,7 @@ test('a bad value is refused with its path', (t) => {
   t.is(refusal({ rate: 5 }), 'accepted')
 })
 
-test('what is written is read again, one parameter a line', (t) => {
+test('parameters round-trip, one per line', (t) => {
   const any = fc.record({
     on: fc.boolean(),
     rate: fc.integer({ min: 1, max: 100 }),
@@ -79,7 +80,7 @@ test('what is written is read again, one parameter a line', (t) => {
   t.is(toText(encodeParams(new Map())), '{}\n')
 })
 
-test('values stay under a release that names none, as far as it knows them', async (t) => {
+test('a release without values inherits those that its schema defines', async (t) => {
   const held = encodeParams(decodeParams(json({ rate: 7, name: 'old', mode: 'fast' }), params))
   const next = otaOf({ rate: schema.rate, mode: schema.mode, more: { type: 'text', default: 'x' } })
   t.alike(
@@ -95,7 +96,7 @@ test('values stay under a release that names none, as far as it knows them', asy
   t.is(keepParams(null, otaOf({ mode: schema.mode }).params).get('mode'), 'safe')
 })
 
-test('the most that any changed parameter asks for starts anew', (t) => {
+test('the restart scope is the widest among the changed parameters', (t) => {
   t.is(restartFor(params, []), 'nothing')
   t.is(restartFor(params, ['on', 'rate']), 'nothing')
   t.alike(restartFor(params, ['on', 'share', 'mode']), ['mesh', 'disk'])

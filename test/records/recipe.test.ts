@@ -1,10 +1,11 @@
+/** Parsing and validation of build recipes. */
 import test from 'brittle'
 import { fromHex, fromText } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { decodeRecipe, isWithin, recipeFile, toolchainText } from '../../lib/records/recipe.ts'
 
 const hash = 'ab'.repeat(32)
-const least = {
+const minimal = {
   build: 1,
   toolchain: { node: '20.20.2' },
   steps: [['node', 'build.js']],
@@ -24,7 +25,7 @@ function refusal(value: unknown): string | null {
 }
 
 test('a recipe names its tools, steps, output, environment and dependencies', (t) => {
-  t.alike(decodeRecipe(fromText(JSON.stringify(least))), {
+  t.alike(decodeRecipe(fromText(JSON.stringify(minimal))), {
     toolchain: new Map([['node', '20.20.2']]),
     steps: [['node', 'build.js']],
     out: 'dist',
@@ -37,7 +38,7 @@ test('a recipe names its tools, steps, output, environment and dependencies', (t
   const full = decodeRecipe(
     fromText(
       JSON.stringify({
-        ...least,
+        ...minimal,
         ...vendored,
         toolchain: { npm: '10.8.2', go: '1.23.1' },
         steps: [
@@ -58,8 +59,8 @@ test('a recipe names its tools, steps, output, environment and dependencies', (t
   t.is(full.timeoutMs, 90_000)
 })
 
-test('a recipe that leaves anything open is refused by its place', (t) => {
-  const path = (more: object): unknown => ({ ...least, ...more })
+test('an invalid recipe is rejected with the field path', (t) => {
+  const path = (more: object): unknown => ({ ...minimal, ...more })
   const dependency = (...dependencies: readonly object[]): unknown =>
     path({ ...vendored, dependencies })
   const cases: readonly (readonly [unknown, string])[] = [
@@ -104,10 +105,10 @@ test('a recipe that leaves anything open is refused by its place', (t) => {
     else
       t.ok(said?.startsWith(`${recipeFile}: `) === true && said.includes(says), `${says}: ${said}`)
   }
-  t.is(refusal({ ...least, ...vendored, vendor: ['vendor', 'vendor'] }) === null, false)
+  t.is(refusal({ ...minimal, ...vendored, vendor: ['vendor', 'vendor'] }) === null, false)
 })
 
-test('a path is within a folder by whole parts', (t) => {
+test('isWithin compares whole path segments', (t) => {
   t.ok(isWithin('a', 'a') && isWithin('a/b', 'a'))
   t.absent(isWithin('ab', 'a') || isWithin('a', 'a/b'))
 })

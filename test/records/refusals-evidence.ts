@@ -19,10 +19,10 @@ function wireOf(name: string): Bytes {
   return sealEvidence(encodeEvidence(network, filled(3), tsS, draft), signature).wire
 }
 
-/** Stage, interval, seq, ts (5 bytes), ttl and body length stand at these places of the wire. */
+/** Field offsets in encoded evidence. The timestamp takes five bytes. */
 const at = { version: 0, type: 1, network: 2, stage: 58, interval: 59, seq: 60, ts: 61, ttl: 66 }
 
-/** Must-fail vectors of the evidence plane. */
+/** Invalid evidence encodings. */
 export function refusedEvidence(): readonly Row[] {
   const enrol = wireOf('enrol')
   const body = enrol.byteLength - 64 - 4
@@ -109,7 +109,7 @@ function vote65(vote: Bytes): Bytes {
 
 const pair = (a: Bytes, b: Bytes): Bytes => concat([a, signature, b, signature])
 
-/** Must-fail vectors of invite and certificate. */
+/** Invalid invite and certificate encodings. */
 export function refusedMembership(): readonly Row[] {
   const first = encodeInvite(invite)
   const second = encodeCertificate(certificate)

@@ -23,7 +23,7 @@ import {
   wholeRelease
 } from './samples.ts'
 
-/** Bytes that must be refused, what they claim to be, and the code. */
+/** An invalid encoding, its record type and the expected error code. */
 export interface Refusal {
   readonly name: string
   readonly record: 'statement' | 'policy' | 'evidence' | 'membership'
@@ -37,7 +37,7 @@ const bad = 'NOT_CANONICAL'
 const over = 'OVER_LIMIT'
 const unknown = 'UNSUPPORTED'
 
-/** Every must-fail vector, made from good bytes by hand, never by an encoder that would refuse. */
+/** All invalid vectors, made by patching valid bytes because the encoders would reject them. */
 export function refusals(): readonly Refusal[] {
   const statements = [
     ...envelopes(),

@@ -11,7 +11,7 @@ import type { Member } from '../../lib/records/authority/roles.ts'
 import type { Trust } from '../../lib/records/authority/trust.ts'
 import type { Ext } from '../../lib/records/codec/lists.ts'
 
-/** One value of every authority statement; the golden bytes are those of these values. */
+/** Sample authority statements, from which the golden vectors are generated. */
 export const filled = (byte: number, size = 32): Bytes => alloc(size).fill(byte)
 
 export const network = filled(1)
@@ -30,7 +30,7 @@ export const member = (byte: number, label: string, rest: Partial<Member> = {}):
 
 const abc = [member(5, 'a'), member(6, 'b'), member(7, 'c')]
 
-/** The first trust of the published vector; its keys are no points of the curve. */
+/** The first trust of the published vector. Its keys are not valid curve points. */
 export const firstTrust: Trust = {
   name: 'demo',
   version: 1,
@@ -196,7 +196,7 @@ const artifact = (platform: string, byte: number): Artifact => ({
   patch: null
 })
 
-/** What a first release of a small program looks like. */
+/** A minimal release. */
 export const plainRelease: Release = {
   head,
   channel: 'stable',
@@ -233,7 +233,7 @@ export const plainRelease: Release = {
   ext: []
 }
 
-/** Every optional part there is. */
+/** A release with the optional fields set. */
 export const wholeRelease: Release = {
   ...plainRelease,
   epoch: 2,
@@ -324,7 +324,7 @@ export const eras = {
 
 export const revoke: Revoke = { head, invite: filled(0x80), slots: [0, 3, 260], ext: ignorable }
 
-/** By the name each golden has. */
+/** Samples by golden vector name. */
 export const bodies: Readonly<Record<string, KnownBody>> = {
   'trust, first': { tag: 'trust', trust: firstTrust },
   'trust, every part': { tag: 'trust', trust: wholeTrust },

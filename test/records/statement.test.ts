@@ -1,3 +1,4 @@
+/** Encoding of statements, extensions and signature entries. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { concat, equal, fromHex, toHex } from '../../lib/base/bytes.ts'
@@ -52,7 +53,7 @@ const extended = (ext: readonly Ext[]): readonly KnownBody[] => [
   { tag: 'revoke', revoke: { ...revoke, ext } }
 ]
 
-test('an unknown extension is kept, also one that may not be ignored is still read (S10)', (t) => {
+test('unknown extensions are preserved, including critical ones (S10)', (t) => {
   for (const [tag, critical] of [
     [128, false],
     [255, false],
@@ -78,7 +79,7 @@ const role = (number: number): KnownBody => ({
   }
 })
 
-test('a role nobody knows is ignored from 128 up and critical below', (t) => {
+test('an unknown role is ignored from 128 up and critical below', (t) => {
   t.absent(criticalExt(decodeBody(decodeStatement(wire(role(128))))))
   t.ok(criticalExt(decodeBody(decodeStatement(wire(role(8))))))
 })
@@ -99,7 +100,7 @@ const signed = (key: number, signature: number, proof: number | null = null): En
     proof: proof === null ? null : filled(proof, 416)
   })
 
-test('readers take entries in any order, repeated, of unknown kinds; the id does not move', (t) => {
+test('unsorted, repeated and unknown entries do not change the id', (t) => {
   const foreign: Entry = { alg: 9, bytes: fromHex('0102') }
   const short: Entry = { alg: 1, bytes: filled(5, 95) }
   const entries = [signed(7, 1), foreign, signed(5, 1), signed(5, 1), short]
@@ -111,7 +112,7 @@ test('readers take entries in any order, repeated, of unknown kinds; the id does
   t.is(toHex(bare.canonical), toHex(read.canonical))
 })
 
-test('writers lay down one entry per key, sorted: with a proof first, else the smaller', (t) => {
+test('normalising keeps one entry per key, preferring one with a proof', (t) => {
   const entries = [signed(7, 2), signed(5, 1), signed(7, 1), signed(5, 9, 3), signed(5, 1)]
   const kept = normaliseEntries([...entries, { alg: 2, bytes: filled(1, 96) }])
   t.alike(
@@ -197,7 +198,7 @@ test('an encoder refuses what its decoder would refuse', (t) => {
   )
 })
 
-test('any release of plausible fields comes back as it was', (t) => {
+test('releases round-trip', (t) => {
   const id = fc.uint8Array({ minLength: 32, maxLength: 32 })
   const fields = fc.record({
     seq: fc.integer({ min: 1, max: 0xffffffff }),

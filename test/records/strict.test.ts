@@ -1,3 +1,4 @@
+/** Decoders accept only canonical encodings. */
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { concat, equal, fromHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -30,29 +31,29 @@ import { goldens, type GoldenFile } from './goldens.ts'
 import type { Refusal } from './refusals.ts'
 import { network } from './samples.ts'
 
-/** Reads and writes again; throws what the decoder throws. */
-type Again = (bytes: Bytes) => Bytes
+/** Decodes and re-encodes. */
+type RoundTrip = (bytes: Bytes) => Bytes
 
-const statement: Again = (bytes) => {
+const statement: RoundTrip = (bytes) => {
   const read = decodeStatement(bytes)
   const body = decodeBody(read)
   if (body.tag === 'unknown') return encodeStatement(read)
-  const { type, bytes: again } = encodeBody(body)
-  return encodeStatement({ ...read, type, body: again })
+  const { type, bytes: encoded } = encodeBody(body)
+  return encodeStatement({ ...read, type, body: encoded })
 }
 
-const evidence: Again = (bytes) => {
+const evidence: RoundTrip = (bytes) => {
   const { signer, tsS, signature, ...draft } = decodeEvidence(bytes, network)
   return sealEvidence(encodeEvidence(network, signer, tsS, draft), signature).wire
 }
 
-const membership: Again = (bytes) => {
+const membership: RoundTrip = (bytes) => {
   const { invite, certificate } = decodeMembership(bytes)
   const rest = [invite.signature, certificate.canonical, certificate.signature]
   return concat([encodeInvite(invite), ...rest])
 }
 
-const again: Readonly<Record<string, Again>> = {
+const again: Readonly<Record<string, RoundTrip>> = {
   membership,
   request: (bytes) => encodeRequest(decodeRequest(bytes)),
   answer: (bytes) => encodeAnswer(decodeAnswer(bytes)),
@@ -63,14 +64,14 @@ const again: Readonly<Record<string, Again>> = {
   }
 }
 
-const card: Again = (bytes) => {
+const card: RoundTrip = (bytes) => {
   const read = decodeCard(bytes)
   const written = encodeCard(read, () => read.signature)
   return equal(cardCanonical(read), written.subarray(0, -64)) ? written : bytes.subarray(1)
 }
 
-function readers(): readonly (readonly [string, Bytes, Again])[] {
-  const rows = (file: GoldenFile, reader: Again | null) =>
+function readers(): readonly (readonly [string, Bytes, RoundTrip])[] {
+  const rows = (file: GoldenFile, reader: RoundTrip | null) =>
     goldens(file).flatMap(({ name, hex }) => {
       const own = reader ?? (name.startsWith('card') ? card : again[name])
       return own === undefined ? [] : [[name, fromHex(hex), own] as const]
@@ -83,10 +84,8 @@ function readers(): readonly (readonly [string, Bytes, Again])[] {
   ]
 }
 
-/**
- * The code with which it is refused, or whether it reads as something that has just these bytes.
- */
-function outcome(bytes: Bytes, reader: Again): string {
+/** Returns the error code, or whether the bytes round-trip. */
+function outcome(bytes: Bytes, reader: RoundTrip): string {
   try {
     return equal(reader(bytes), bytes) ? 'same' : 'DIFFERS'
   } catch (error) {
@@ -95,14 +94,14 @@ function outcome(bytes: Bytes, reader: Again): string {
   }
 }
 
-const fine = ['NOT_CANONICAL', 'OVER_LIMIT', 'UNSUPPORTED', 'BAD_TRUST', 'POLICY_INVALID']
+const expectedCodes = ['NOT_CANONICAL', 'OVER_LIMIT', 'UNSUPPORTED', 'BAD_TRUST', 'POLICY_INVALID']
 
 test('every prefix of every golden is refused', (t) => {
   let prefixes = 0
   for (const [name, bytes, reader] of readers()) {
     const accepted: number[] = []
     for (let size = 0; size < bytes.byteLength; size++) {
-      if (!fine.includes(outcome(bytes.subarray(0, size), reader))) accepted.push(size)
+      if (!expectedCodes.includes(outcome(bytes.subarray(0, size), reader))) accepted.push(size)
       prefixes++
     }
     t.alike(accepted, [], name)
@@ -113,14 +112,14 @@ test('every prefix of every golden is refused', (t) => {
 
 test('every flipped bit of every golden is refused or is another canonical record', (t) => {
   let flips = 0
-  const allowed = new Set([...fine, 'WRONG_NETWORK', 'same'])
+  const allowed = new Set([...expectedCodes, 'WRONG_NETWORK', 'same'])
   for (const [name, bytes, reader] of readers()) {
     const wrong: string[] = []
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
       const flipped = bytes.slice()
       flipped[bit >> 3]! ^= 1 << (bit & 7)
-      const what = outcome(flipped, reader)
-      if (!allowed.has(what)) wrong.push(`bit ${bit}: ${what}`)
+      const result = outcome(flipped, reader)
+      if (!allowed.has(result)) wrong.push(`bit ${bit}: ${result}`)
       flips++
     }
     t.alike(wrong, [], name)
@@ -135,7 +134,7 @@ test('a byte after the end of any golden is refused', (t) => {
   }
 })
 
-const claimed: Readonly<Record<Refusal['record'], Again>> = {
+const claimed: Readonly<Record<Refusal['record'], RoundTrip>> = {
   statement,
   evidence,
   membership,
@@ -165,7 +164,7 @@ test('random bytes never make a decoder throw anything but a coded error', (t) =
         const [, bytes, reader] = all[i]!
         const from = at % bytes.byteLength
         const mixed = concat([bytes.subarray(0, from), noise, bytes.subarray(from + noise.length)])
-        return [...fine, 'WRONG_NETWORK', 'same'].includes(outcome(mixed, reader))
+        return [...expectedCodes, 'WRONG_NETWORK', 'same'].includes(outcome(mixed, reader))
       }
     ),
     { numRuns: 500 }

@@ -1,4 +1,4 @@
-// Files that people write by hand, as their editors save them and as their fingers slip.
+// Encodings and typos in hand-edited files.
 import test from 'brittle'
 import * as fc from 'fast-check'
 import { fromText, type Bytes } from '../../lib/base/bytes.ts'
@@ -24,7 +24,7 @@ const savedAs: readonly ((text: string) => Bytes)[] = [
   (text) => utf16(`\ufeff${text}`, 'big')
 ]
 
-test('a text is the same however an editor saved it', (t) => {
+test('text decodes the same in every supported encoding and line ending', (t) => {
   const texts = fc.string({ unit: 'grapheme', maxLength: 40 }).map((text) => `k = ${text}`)
   const lineEnds = fc.constantFrom('\n', '\r\n', '\r')
   fc.assert(
@@ -52,18 +52,18 @@ function refused(bytes: Bytes): string {
   return 'accepted'
 }
 
-const least = '{ "ota": 1, "name": "a",\n"start": ["a"], "state": { "class": "none" }'
+const minimal = '{ "ota": 1, "name": "a",\n"start": ["a"], "state": { "class": "none" }'
 
-test('bytes that are signed stay as they are: another encoding is refused by its name', (t) => {
-  const text = `${least} }`
+test('signed files must be UTF-8 without a byte order mark', (t) => {
+  const text = `${minimal} }`
   t.is(refused(fromText(text.replaceAll('\n', '\r\n'))), 'accepted')
   const [, marked, ...wide] = savedAs.map((save) => refused(save(text)))
   t.ok(marked?.startsWith('ota.json: begins with a byte order mark | '))
   t.alike(new Set(wide), new Set(['ota.json: is UTF-16 | save the file as UTF-8']))
 })
 
-test('a slip is told with its place, what stands there, and how to mend it', (t) => {
-  const slips: readonly (readonly [slip: string, said: string])[] = [
+test('syntax errors give the position, the token and a hint', (t) => {
+  const typos: readonly (readonly [slip: string, said: string])[] = [
     [
       ', \u201cversion": "1" }',
       'need a key in double quotes, have \u201c | \u201c is no plain quote'
@@ -82,11 +82,11 @@ test('a slip is told with its place, what stands there, and how to mend it', (t)
     [', "x-a": NaN }', 'have NaN | JSON has no such value'],
     ['', 'need "," or "}", have the end of the file | the file is empty, or its end was cut off']
   ]
-  for (const [slip, said] of slips) {
-    const all = refused(fromText(least + slip))
-    t.ok(/^ota\.json: line 2, column \d+: /.test(all) && all.includes(said), all)
+  for (const [typo, expected] of typos) {
+    const all = refused(fromText(minimal + typo))
+    t.ok(/^ota\.json: line 2, column \d+: /.test(all) && all.includes(expected), all)
   }
   t.ok(refused(fromText('```json\n{}\n```')).includes('delete the lines with ```'))
-  const hidden = refused(fromText(`${least}, "level": "1\u200b" }`))
+  const hidden = refused(fromText(`${minimal}, "level": "1\u200b" }`))
   t.ok(hidden.includes('have "1<U+200B>"'), hidden)
 })

@@ -1,7 +1,7 @@
 import test from 'brittle'
 import { play, sieges } from './fleet.ts'
 
-/** The same sieges of thousands of nodes: `npm run test:siege`. */
+/** `npm run test:siege` runs the same attacks on thousands of nodes. */
 for (const siege of sieges) {
   test(`S37 ${siege.name}`, (t) => {
     const { honest, open, reached, medianMs, lastMs } = play(siege, 240, 1)

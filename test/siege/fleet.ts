@@ -4,35 +4,38 @@ import { SimDice } from '../../lib/sim/dice.ts'
 import { growGraph, type Graph } from '../bench/scale/graph.ts'
 import { playReal } from '../bench/scale/real.ts'
 
-/** Who is against a fleet, and what they do to frames. */
+/** A simulated attack on gossip delivery. */
 export interface Siege {
   readonly name: string
-  /** Nodes that join for each honest one. */
+  /** Hostile nodes per honest node. */
   readonly strangers: number
-  /** Whether a frame is lost. `isFoe` tells the strangers; a part is one third of the fleet. */
+  /**
+   * Whether a frame is dropped. `foe`: either end is hostile. `parts`: the third of the fleet that
+   * each end is in. `luck`: a random number in [0, 1).
+   */
   readonly loses: (frame: {
     readonly nowMs: number
     readonly foe: boolean
     readonly parts: readonly [number, number]
     readonly luck: number
   }) => boolean
-  /** Least share of honest nodes that are not cut off from the author by strangers alone. */
+  /** Minimum share of honest nodes with an all-honest path to the author. */
   readonly openShare: number
 }
 
-/** A minute and a half in three parts, then healed. */
-const partedMs = 90 * SECOND
+/** Duration of the three-way partition. */
+const partitionMs = 90 * SECOND
 
-/** The sieges of docs/gossip.md: one statement is said at the worst moment. */
+/** The attacks described in docs/gossip.md. */
 export const sieges: readonly Siege[] = [
   {
-    name: 'cold boot: four strangers join with each node and carry nothing',
+    name: 'cold boot: four hostile peers per node forward nothing',
     strangers: 4,
     loses: ({ foe }) => foe,
     openShare: 0.95
   },
   {
-    name: 'covert flash: the four carry everything until the statement is on its way',
+    name: 'covert flash: hostile peers stop forwarding during the broadcast',
     strangers: 4,
     loses: ({ foe, nowMs }) => foe && nowMs > 300,
     openShare: 0.95
@@ -44,16 +47,16 @@ export const sieges: readonly Siege[] = [
     openShare: 0.999
   },
   {
-    name: 'a partition in three while it is said, healed after 90 seconds',
+    name: 'a three-way partition that heals after 90 seconds',
     strangers: 0,
-    loses: ({ parts: [from, to], nowMs }) => from !== to && nowMs < partedMs,
+    loses: ({ parts: [from, to], nowMs }) => from !== to && nowMs < partitionMs,
     openShare: 1
   }
 ]
 
 export interface Outlasted {
   readonly honest: number
-  /** Honest nodes with an honest way to the author; the others know nobody but strangers. */
+  /** Honest nodes with an all-honest path to the author. */
   readonly open: number
   /** Of these, how many have the statement. */
   readonly reached: number
@@ -62,24 +65,24 @@ export interface Outlasted {
   readonly bytesPerNode: number
 }
 
-/** Plays a siege of `honest` nodes with the code that nodes run, until anti-entropy is through. */
-export function play(siege: Siege, honest: number, seed: number): Outlasted {
+/** Simulates an attack with the real gossip code until anti-entropy completes. */
+export function play(attack: Siege, honest: number, seed: number): Outlasted {
   const dice = new SimDice(seed)
-  const nodes = Math.round(honest * (1 + siege.strangers))
+  const nodes = Math.round(honest * (1 + attack.strangers))
   const graph = growGraph(nodes, dice)
-  // The author is honest, and joined first; the strangers come among the others in equal steps.
-  const isFoe = (node: number): boolean =>
+  // Node 0 is the honest author. Hostile nodes are evenly spaced in the join order.
+  const isHostile = (node: number): boolean =>
     Math.floor((node * honest) / nodes) === Math.floor(((node - 1) * honest) / nodes) && node > 0
-  const open = reachable(graph, isFoe)
+  const open = reachable(graph, isHostile)
   const outcome = playReal(graph, dice, {
     item: concat([Uint8Array.of(1), alloc(199).fill(7)]),
     spread: 'eager',
     forMs: 12 * MINUTE,
-    isMember: (node) => !isFoe(node),
+    isMember: (node) => !isHostile(node),
     loses: (from, to, nowMs) =>
-      siege.loses({
+      attack.loses({
         nowMs,
-        foe: isFoe(from) || isFoe(to),
+        foe: isHostile(from) || isHostile(to),
         parts: [from % 3, to % 3],
         luck: dice.next()
       })
@@ -87,7 +90,7 @@ export function play(siege: Siege, honest: number, seed: number): Outlasted {
   const times = [...open].map((node) => outcome.arrivedMs[node] ?? Infinity).filter(isFinite)
   const sorted = times.toSorted((a, b) => a - b)
   return {
-    honest: Array.from({ length: nodes }, (_, node) => node).filter((node) => !isFoe(node)).length,
+    honest: Array.from({ length: nodes }, (_, node) => node).filter((node) => !isHostile(node)).length,
     open: open.size,
     reached: times.length,
     medianMs: sorted[Math.floor(sorted.length / 2)] ?? 0,
@@ -96,13 +99,13 @@ export function play(siege: Siege, honest: number, seed: number): Outlasted {
   }
 }
 
-/** Nodes that the first one reaches over honest ones alone. */
-function reachable({ starts, links }: Graph, isFoe: (node: number) => boolean): Set<number> {
+/** Nodes reachable from node 0 through honest nodes. */
+function reachable({ starts, links }: Graph, isHostile: (node: number) => boolean): Set<number> {
   const found = new Set([0])
   for (const node of found) {
     for (let at = starts[node] ?? 0; at < (starts[node + 1] ?? 0); at++) {
       const other = links[at] ?? 0
-      if (!isFoe(other)) found.add(other)
+      if (!isHostile(other)) found.add(other)
     }
   }
   return found

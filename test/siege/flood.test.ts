@@ -17,7 +17,7 @@ for (const flood of floods) {
   })
 }
 
-test('S114 a hundred thousand unsigned brakes end at the third, and none goes on', async (t) => {
+test('S114 a flood of unsigned brakes is cut after three and not forwarded', async (t) => {
   const network = actNetwork()
   const { first, release } = network.statements
   const node = await actNode(t, network, { knows: [first, release] })

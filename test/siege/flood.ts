@@ -1,3 +1,4 @@
+/** Measures the cost of an evidence flood from one peer. */
 import { alloc, type Bytes } from '../../lib/base/bytes.ts'
 import { frameStatementsMax } from '../../lib/base/limits.ts'
 import { HOUR, SECOND } from '../../lib/base/units.ts'
@@ -24,22 +25,21 @@ import {
 import { Calendar } from '../bench/scale/calendar.ts'
 import { clockOf, hubOf, peerOf } from '../bench/scale/real.ts'
 
-/** What a flood came to. */
 export interface Flooded {
   readonly offered: number
-  /** Statements that were looked at; the rest was above the rate of one connection. */
+  /** Records examined; the rest exceeded the connection's rate limit. */
   readonly looked: number
-  /** Statements that were kept or would be handed on. */
+  /** Records accepted. */
   readonly taken: number
   readonly verified: number
-  /** Statements held when it began. */
+  /** Records stored before the flood. */
   readonly held: number
   readonly cpuMs: number
 }
 
 export interface Flood {
   readonly name: string
-  /** Whether there are places, all of them taken. */
+  /** Whether the report sets are full before the flood. */
   readonly isFull: boolean
   readonly play: (count: number) => Flooded
 }
@@ -47,7 +47,7 @@ export interface Flood {
 const network = foundNetwork()
 const nowMs = testNowMs + HOUR
 
-/** Each list of reporters full with its best: whoever is drawn behind them changes nothing. */
+/** The sets already hold the best-ranked reports, so the flood changes nothing. */
 const overRank: Flood = {
   name: 'reports drawn behind the last place',
   isFull: true,
@@ -64,7 +64,7 @@ const overRank: Flood = {
   }
 }
 
-/** Keys without a slot, and signatures of zeros: nobody is asked who they are. */
+/** Keys without a slot, which must be dropped without signature verification. */
 const strangers: Flood = {
   name: 'unsigned reports of strangers',
   isFull: false,
@@ -78,7 +78,7 @@ const strangers: Flood = {
 
 export const floods: readonly Flood[] = [overRank, strangers]
 
-/** One peer pushes them all in one second, in full frames, as fast as a connection takes them. */
+/** Pushes all items from one peer in full frames over one second. */
 function offerAll(pool: Pool, items: readonly Bytes[]): Omit<Flooded, 'verified'> {
   const held = pool.sets().reduce((sum, { count }) => sum + count, 0)
   const frames = Array.from({ length: Math.ceil(items.length / frameStatementsMax) }, (_, at) =>

@@ -1,3 +1,4 @@
+/** Eclipse attacks, censorship and clock skew over real connections. */
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import HyperDHT from 'hyperdht'
@@ -20,7 +21,7 @@ const addressOf = ({ wire }: Pick<ActNode, 'wire'>): string => wire.address()!
 const paused = ({ authority }: Pick<ActNode, 'authority'>): boolean =>
   refusals(authority.believed, network.release).paused.length > 0
 
-test('S37 mutes take all places of a node; a peer it remembers brings the pause', async (t) => {
+test('S37 a cached peer delivers a pause when silent peers fill all inbound slots', async (t) => {
   const honest = await actNode(t, network, { knows, keyPair: pairOf('kept') })
   const passive = { kept: [addressOf(honest)], keep: () => undefined }
   const node = await actNode(t, network, { knows, passive, inboundMax: 6 })
@@ -32,20 +33,20 @@ test('S37 mutes take all places of a node; a peer it remembers brings the pause'
   t.is(node.wire.peers().filter(({ outbound }) => !outbound).length, 6, 'they are still there')
 })
 
-/** Holds all evidence but that of one signer, which it never had and never hands on. */
+/** A pool that drops all evidence from one signer. */
 class Censor extends Pool {
   readonly #silenced = toHex(person(1).key)
 
   override offer(item: Bytes, nowMs: number): Offer {
-    const isHers = toHex(item).includes(this.#silenced)
-    return isHers ? passedOver : super.offer(item, nowMs)
+    const isCensored = toHex(item).includes(this.#silenced)
+    return isCensored ? ignored : super.offer(item, nowMs)
   }
 }
 
 const makePool = ({ believed }: ActNode['authority']): Pool => new Censor(believed)
-const passedOver: Offer = { answer: 'ignored', id: null, spread: 'none', ref: null }
+const ignored: Offer = { answer: 'ignored', id: null, spread: 'none', ref: null }
 
-test('S44 three of four ways pass over one signer; the fourth brings her word', async (t) => {
+test('S44 one honest peer of four defeats censorship of a signer', async (t) => {
   const author = await actNode(t, network, { knows })
   const peers = [addressOf(author)]
   const censors = []
@@ -53,8 +54,8 @@ test('S44 three of four ways pass over one signer; the fourth brings her word', 
     censors.push(await makeNodeWith(t, { network, makePool }, { knows, peers }))
   }
   const honest = await actNode(t, network, { knows, peers })
-  const ways = [...censors, honest].map(({ wire }) => wire.address()!)
-  const reader = await actNode(t, network, { knows, peers: ways })
+  const relays = [...censors, honest].map(({ wire }) => wire.address()!)
+  const reader = await actNode(t, network, { knows, peers: relays })
   await until('four ways', () => reader.wire.peers().filter(({ ready }) => ready).length === 4)
   author.wire.publish(brakeBy(network, person(1)))
   author.wire.publish(brakeBy(network, person(2)))
@@ -63,7 +64,7 @@ test('S44 three of four ways pass over one signer; the fourth brings her word', 
   t.is(rejects([...author.events, ...reader.events]), 0)
 })
 
-test('S37 a topic full of dead addresses: the living find each other', async (t) => {
+test('S37 nodes find each other on a topic full of dead addresses', async (t) => {
   const testnet = await createTestnet(6)
   const { bootstrap } = testnet
   t.teardown(() => testnet.destroy(), { order: 9 })
@@ -84,16 +85,16 @@ test('S37 a topic full of dead addresses: the living find each other', async (t)
   t.ok(nodes.every(paused))
 })
 
-test('S47 clocks an hour and ten days off: statements pass, nobody is banned', async (t) => {
+test('S47 clock skew neither blocks statements nor causes bans', async (t) => {
   const timers = realClock()
-  // What is dated later today is heard before that: a brake counts from then.
+  // Start the clocks four minutes early, so the brake arrives before its timestamp.
   const startMs = timers.steadyMs() + 4 * MINUTE
   const clocks = [0, HOUR, -HOUR, 10 * DAY, -10 * DAY, 0].map((offMs) => ({ offMs }))
   const nodes: ActNode[] = []
   for (const clock of clocks) {
     const wallMs = (): number => testNowMs + clock.offMs + timers.steadyMs() - startMs
-    const told = nodes.length === 0 ? { knows } : { peers: nodes.map(addressOf) }
-    nodes.push(await actNode(t, network, { ...told, wallMs }))
+    const options = nodes.length === 0 ? { knows } : { peers: nodes.map(addressOf) }
+    nodes.push(await actNode(t, network, { ...options, wallMs }))
   }
   const [right, ...others] = nodes as [ActNode, ...ActNode[]]
   await until('trust and release', () => others.every((node) => sameBelief(node, right)))

@@ -16,8 +16,8 @@ import { rejects } from '../net/rogue.ts'
 import { makeNodeWith, pairOf, until, type Node, type NodeOptions } from '../net/world.ts'
 
 /**
- * A fleet makes its evidence without clocks; a node that stood apart hears of it over real
- * connections, and decides by what came.
+ * A simulated fleet produces evidence. A separate node receives it over real connections and
+ * decides from what arrived.
  */
 const policy = (): Policy => {
   const gate = { settle: '1s', checkpoints: ['1s', '3s', '6s', '12s', '24s'] }
@@ -36,9 +36,9 @@ function fleetWith(options: Partial<WorldOptions>): { world: World; release: Byt
   return { world, release: world.release(2, policy()) }
 }
 
-/** Who has a slot is asked of the fleet; signatures are made by nobody there, nor asked for. */
-class HeardPool extends Pool {
-  /** Reports that are listed, and given to nobody. */
+/** A pool that takes memberships from the simulation and skips signature checks. */
+class ObserverPool extends Pool {
+  /** Reports that are listed but never served. */
   withheld: ReadonlySet<string> = new Set()
   ignored = 0
 
@@ -59,39 +59,39 @@ class HeardPool extends Pool {
   }
 }
 
-type Heard = Node<HeardPool>
+type Observer = Node<ObserverPool>
 
 async function join(
   t: TestContext,
   world: World,
   { isLiar = false, ...options }: NodeOptions & { readonly isLiar?: boolean } = {}
-): Promise<Heard> {
-  const makePool = (): HeardPool => new HeardPool(world, isLiar)
+): Promise<Observer> {
+  const makePool = (): ObserverPool => new ObserverPool(world, isLiar)
   const wallMs = (): number => world.nowMs
   return await makeNodeWith(t, { network: world.network, makePool }, { wallMs, ...options })
 }
 
-const addressOf = (it: Heard): string => it.wire.address()!
+const addressOf = (observer: Observer): string => observer.wire.address()!
 
-/** Evidence of the fleet as one of its nodes holds it. */
-function copyOf(world: World, { pool }: Heard): void {
+/** Copies the fleet's evidence into a node's pool. */
+function copyEvidence(world: World, { pool }: Observer): void {
   for (const { members } of world.pool.sets()) {
     for (const { wire: item } of members) pool.offer(item, world.nowMs)
   }
 }
 
-/** What a node decides that has heard just this, over `forMs` of the fleet's time. */
-function decideOver(world: World, it: Heard, of: WorldNode, forMs: number): readonly Decision[] {
+/** The node's decisions over `forMs` of simulated time, given only its own pool. */
+function decideOver(world: World, observer: Observer, of: WorldNode, forMs: number): readonly Decision[] {
   const decisions: Decision[] = []
   let memory: RolloutMemory = of.memory
   for (let passedMs = 0; passedMs <= forMs; passedMs += Math.max(SECOND, forMs / 200)) {
     const input = world.inputOf({ ...of, memory })
     const { network } = input
-    const coverage = (release: Bytes, resume: number): number => it.wire.coverage(release, resume)
+    const coverage = (release: Bytes, resume: number): number => observer.wire.coverage(release, resume)
     const decision = world.decide({
       ...input,
       nowMs: world.nowMs + passedMs,
-      pool: it.pool,
+      pool: observer.pool,
       network: { ...network, settledSince: () => true, coverage }
     })
     memory = decision.memory
@@ -103,10 +103,10 @@ function decideOver(world: World, it: Heard, of: WorldNode, forMs: number): read
 const haltedIn = (decisions: readonly Decision[], release: Bytes): boolean =>
   decisions.some(({ halted }) => halted.some((id) => equal(id, release)))
 
-/** What a key without a slot says of a release: that it failed there twice, or runs well. */
+/** A false outcome report from a key without a slot. */
 function lie(world: World, release: Bytes, number: number, fails: boolean): Bytes {
   const base = { arm: 'treated', stratum: 1, dataMask: 0 } as const
-  const said = fails
+  const outcome = fails
     ? ({ result: 'fail', cause: 'crash-loop', tries: 2 } as const)
     : ({ result: 'ok', cause: 'none', tries: 0 } as const)
   const draft: EvidenceDraft = {
@@ -115,7 +115,7 @@ function lie(world: World, release: Bytes, number: number, fails: boolean): Byte
     interval: 0,
     seq: 2,
     ttlS: 0,
-    body: { tag: 'outcome', outcome: { ...base, ...said, metrics: [] } }
+    body: { tag: 'outcome', outcome: { ...base, ...outcome, metrics: [] } }
   }
   const pair = pairOf(`sybil ${number}`)
   return signEvidence(world.network.id, pair, draft, Math.floor(world.nowMs / 1_000)).wire
@@ -123,10 +123,10 @@ function lie(world: World, release: Bytes, number: number, fails: boolean): Byte
 
 const lies = 100
 
-/** A hundred lies of one peer, half of them that all is well, beside all that the fleet says. */
-async function deceive(t: TestContext, world: World, release: Bytes): Promise<Heard> {
+/** Connects a reader to an honest peer and to one that sends false successes and failures. */
+async function deceive(t: TestContext, world: World, release: Bytes): Promise<Observer> {
   const honest = await join(t, world)
-  copyOf(world, honest)
+  copyEvidence(world, honest)
   const liar = await join(t, world, { isLiar: true })
   const reader = await join(t, world, { peers: [addressOf(honest), addressOf(liar)] })
   await until('both are met', () => reader.wire.peers().filter(({ ready }) => ready).length === 2)
@@ -137,7 +137,7 @@ async function deceive(t: TestContext, world: World, release: Bytes): Promise<He
   return reader
 }
 
-test('S60 S61 strangers say healthy and failed: nobody without a slot is heard', async (t) => {
+test('S60 S61 reports from keys without a slot are ignored', async (t) => {
   const { world, release } = fleetWith({})
   const reader = await deceive(t, world, release)
   await until('all lies came', () => reader.pool.ignored >= lies)
@@ -149,11 +149,11 @@ test('S60 S61 strangers say healthy and failed: nobody without a slot is heard',
   t.is(rejects(reader.events), 0)
 })
 
-test('S61 in an open network they hold a release for a day, and never halt it', async (t) => {
+test('S61 in an open network false reports only delay a release by a day', async (t) => {
   const { world, release } = fleetWith({ open: true })
   const reader = await deceive(t, world, release)
-  const heard = (): number => reader.pool.reporters(toHex(release)).length
-  await until('all lies came', () => heard() === lies)
+  const reportCount = (): number => reader.pool.reporters(toHex(release)).length
+  await until('all lies came', () => reportCount() === lies)
   const ready = { ...world.nodes[19]!, staged: release }
   const decisions = decideOver(world, reader, ready, 2 * DAY)
   t.absent(haltedIn(decisions, release))
@@ -162,38 +162,38 @@ test('S61 in an open network they hold a release for a day, and never halt it', 
   t.ok(decisions.slice(held).some(({ act }) => act.tag === 'upgrade'))
 })
 
-test('S63 who sees half of the evidence holds, and halts when the rest has come', async (t) => {
+test('S63 a node halts only once it has enough of the evidence', async (t) => {
   let turns = 0
   const behaves = (): 'good' | 'crash' => (turns++ < 8 ? 'good' : 'crash')
-  // What the fleet itself makes of it is not told: the reader has no verdict to follow.
+  // Low coverage prevents a fleet verdict that the reader could follow.
   const { world, release } = fleetWith({ behaves, coverage: 500_000 })
-  // One who has been there from the start, and heard nothing yet.
+  // Snapshot a node before any reports exist.
   const late = { ...world.nodes[19]! }
   world.run(3 * MINUTE)
   const name = toHex(release)
   const reports = world.pool.reporters(name)
   const good = reports.filter(({ live }) => live.result === 'ok').map(({ live }) => live.idHex)
   t.ok(good.length >= 8 && reports.length > good.length)
-  const peers: Heard[] = []
+  const peers: Observer[] = []
   for (let number = 0; number < 3; number++) {
     const peer = await join(t, world)
-    copyOf(world, peer)
+    copyEvidence(world, peer)
     peer.pool.withheld = new Set(good)
     peers.push(peer)
   }
   const reader = await join(t, world, { peers: peers.map(addressOf) })
-  const heard = (): number => reader.pool.reporters(name).length
-  await until('what failed', () => heard() === reports.length - good.length)
+  const reportCount = (): number => reader.pool.reporters(name).length
+  await until('what failed', () => reportCount() === reports.length - good.length)
   await until('what is listed', () => reader.wire.coverage(release, 0) < 900_000)
   const before = decideOver(world, reader, late, HOUR)
   t.absent(haltedIn(before, release))
   for (const { pool } of peers) pool.withheld = new Set()
-  await until('the rest', () => heard() === reports.length)
+  await until('the rest', () => reportCount() === reports.length)
   await until('all of it', () => reader.wire.coverage(release, 0) === 1_000_000)
   t.ok(haltedIn(decideOver(world, reader, late, HOUR), release))
 })
 
-test('S45 a year away: one trust later, the release that the others completed', async (t) => {
+test('S45 a long-offline node gets the new trust and the completed release', async (t) => {
   const { world, release } = fleetWith({})
   const away = world.nodes[7]!
   away.off = true
@@ -203,7 +203,7 @@ test('S45 a year away: one trust later, the release that the others completed', 
   const later = makeTrust({ version: 2, issuedMs: world.nowMs, expiresMs: world.nowMs + 400 * DAY })
   const knows = [wire(world.network.first), wire(signTrust(world.network.id, later, [1, 2]))]
   const peer = await join(t, world, { knows })
-  copyOf(world, peer)
+  copyEvidence(world, peer)
   const reader = await join(t, world, { peers: [addressOf(peer)], knows: knows.slice(0, 1) })
   const { authority, pool } = reader
   await until('the new trust', () => authority.believed.trust?.body.version === 2)

@@ -9,9 +9,9 @@ import { authorityDigest } from '../../lib/trust/views/digest.ts'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import { idOf, person, testNowMs, type TestNetwork } from './people.ts'
 
-/** What one key of the trust says alone, for tests: brakes, attestations, beacons of person `n`. */
+/** Builders for brakes, attestations and beacons. */
 
-/** What somebody believes who took these in, in this order. */
+/** The trust state after admitting the statements in order. */
 export function believing(network: TestNetwork, ...statements: readonly Statement[]): Believed {
   return [network.first, ...statements].reduce(taking, believeNothing(network.id))
 }
@@ -21,9 +21,9 @@ export function taking(believed: Believed, statement: Statement): Believed {
   return ('believed' in verdict ? verdict.believed : null) ?? believed
 }
 
-interface Said {
+interface RecordSpec {
   readonly network: Bytes
-  /** Person who signs. */
+  /** Signer number. */
   readonly by: number
   readonly seq?: number
   /** Unix ms; a whole second. */
@@ -31,52 +31,52 @@ interface Said {
   readonly ttlMs?: number
 }
 
-interface About extends Said {
+interface ReleaseRecordSpec extends RecordSpec {
   readonly release: Bytes
 }
 
-export function brake(it: About & Partial<Brake> & { readonly resume?: number }): Evidence {
-  const { reason = 'outage', severity = 0, note = 'stop' } = it
+export function brake(spec: ReleaseRecordSpec & Partial<Brake> & { readonly resume?: number }): Evidence {
+  const { reason = 'outage', severity = 0, note = 'stop' } = spec
   const body = { tag: 'brake' as const, brake: { reason, severity, evidence: alloc(32), note } }
-  return sign(it, { subject: it.release.slice(0, 16), stage: 0, interval: it.resume ?? 0, body })
+  return sign(spec, { subject: spec.release.slice(0, 16), stage: 0, interval: spec.resume ?? 0, body })
 }
 
-export interface AttestWish extends About {
+export interface AttestWish extends ReleaseRecordSpec {
   readonly treeDigest: Bytes
   readonly index?: number
   /** Number of the recipe, so that two statements differ. */
   readonly recipe?: number
 }
 
-export function attest(it: AttestWish): Evidence {
+export function attest(spec: AttestWish): Evidence {
   const attested = {
-    treeDigest: it.treeDigest,
-    recipe: it.recipe === undefined ? alloc(32) : idOf(it.recipe),
+    treeDigest: spec.treeDigest,
+    recipe: spec.recipe === undefined ? alloc(32) : idOf(spec.recipe),
     environment: alloc(32)
   }
   const body = { tag: 'attest' as const, attest: attested }
-  return sign(it, { subject: it.release.slice(0, 16), stage: it.index ?? 0, interval: 0, body })
+  return sign(spec, { subject: spec.release.slice(0, 16), stage: spec.index ?? 0, interval: 0, body })
 }
 
-/** Says what `believed` is, unless told otherwise. */
-export function beacon(it: Said & Partial<Beacon> & { readonly believed: Believed }): Evidence {
-  const { trust } = it.believed
-  const said = {
-    trustVersion: it.trustVersion ?? trust?.body.version ?? 1,
-    trustId: it.trustId ?? trust?.id ?? it.network,
-    digest: it.digest ?? authorityDigest(it.believed)
+/** A beacon that announces the given trust state, with optional overrides. */
+export function beacon(spec: RecordSpec & Partial<Beacon> & { readonly believed: Believed }): Evidence {
+  const { trust } = spec.believed
+  const fields = {
+    trustVersion: spec.trustVersion ?? trust?.body.version ?? 1,
+    trustId: spec.trustId ?? trust?.id ?? spec.network,
+    digest: spec.digest ?? authorityDigest(spec.believed)
   }
-  const body = { tag: 'beacon' as const, beacon: said }
-  return sign(it, { subject: alloc(16), stage: 0, interval: 0, body })
+  const body = { tag: 'beacon' as const, beacon: fields }
+  return sign(spec, { subject: alloc(16), stage: 0, interval: 0, body })
 }
 
-function sign(it: Said, draft: Omit<EvidenceDraft, 'seq' | 'ttlS'>): Evidence {
-  const { network, by, seq = 1, atMs = testNowMs + HOUR, ttlMs = 0 } = it
+function sign(spec: RecordSpec, draft: Omit<EvidenceDraft, 'seq' | 'ttlS'>): Evidence {
+  const { network, by, seq = 1, atMs = testNowMs + HOUR, ttlMs = 0 } = spec
   const ttlS = ttlMs / 1_000
   return signEvidence(network, person(by), { ...draft, seq, ttlS }, Math.floor(atMs / 1_000))
 }
 
-/** The same statement with a signature that is not its signer's. */
+/** Returns the encoded record with a corrupted signature. */
 export function forged(evidence: Evidence): Bytes {
   const wire = Uint8Array.from(evidence.wire)
   wire[wire.byteLength - 1] = (wire.at(-1) ?? 0) ^ 1

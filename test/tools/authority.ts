@@ -12,14 +12,14 @@ export interface Event {
   readonly facts: Facts
 }
 
-/** One node's intake on a disk in memory, and what it logged. */
+/** An `Authority` on an in-memory disk, with its log events. */
 export interface TestNode {
   readonly authority: Authority
   readonly disk: MemoryDisk
   readonly events: readonly Event[]
-  /** Hands statements in, one after the other; the verdict of the last. */
+  /** Submits statements in order and returns the last verdict. */
   take(...statements: readonly Statement[]): Promise<Verdict>
-  /** The same disk after a restart. */
+  /** Opens a new node on a copy of the disk. */
   restart(): Promise<TestNode>
 }
 
@@ -29,7 +29,7 @@ export interface TestNodeOptions {
   readonly nowMs?: number
 }
 
-/** A node that has been told the network id and holds nothing. */
+/** Creates a node that knows only the network id. */
 export async function bareNode(
   { id }: Pick<TestNetwork, 'id'>,
   options: TestNodeOptions = {}
@@ -50,14 +50,14 @@ export async function bareNode(
     events,
     take: async (...statements) => {
       let verdict: Verdict = { tag: 'refused', code: 'INTERNAL', message: 'nothing', id: null }
-      for (const one of statements) verdict = await authority.intake(wire(one), 'test')
+      for (const statement of statements) verdict = await authority.intake(wire(statement), 'test')
       return verdict
     },
     restart: () => bareNode({ id }, { ...options, disk: disk.fork() })
   }
 }
 
-/** A node that holds T1. */
+/** Creates a node that has the first trust. */
 export async function nodeOf(
   network: TestNetwork,
   options: TestNodeOptions = {}
@@ -67,7 +67,7 @@ export async function nodeOf(
   return node
 }
 
-/** Tag and code of a verdict in one word, as `refused NOT_CANONICAL` or `admitted`. */
+/** Formats a verdict, such as `refused NOT_CANONICAL` or `admitted`. */
 export function told(verdict: Verdict): string {
   if (verdict.tag === 'admitted' && verdict.alarm !== null) return `admitted ${verdict.alarm}`
   return 'code' in verdict ? `${verdict.tag} ${verdict.code}` : verdict.tag

@@ -1,4 +1,4 @@
 import { encodeCorpus } from './encoder.ts'
 
-/** Prints what the encoder of this Node makes of the corpus, as `fixtures/encoder` records it. */
+/** Prints this Node version's encoding of the corpus, in the format of `fixtures/encoder`. */
 process.stdout.write(`${JSON.stringify(await encodeCorpus(), null, 2)}\n`)

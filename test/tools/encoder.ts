@@ -1,3 +1,4 @@
+/** A fixed corpus for checking that the tree encoder is deterministic. */
 import { mkdir, mkdtemp, rm, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { dirname, join } from 'node:path'
@@ -7,7 +8,7 @@ import { fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { realDisk } from '../../lib/host/disk.ts'
 import { Hasher } from '../../lib/trust/hash.ts'
 
-/** What encoder 1 makes of the corpus: who gets the same can make any tree core whole. */
+/** Fingerprint of the corpus under encoder 1. */
 export interface Encoded {
   readonly treeDigest: string
   readonly coreKey: string
@@ -39,7 +40,7 @@ export async function encodeCorpus(encode = packBytes): Promise<Encoded> {
   }
 }
 
-/** Files of all sorts: text, a program's tables, what repeats, what nothing makes smaller. */
+/** Text, executable-like, repetitive and incompressible files. */
 function corpus(): readonly (readonly [path: string, bytes: Bytes])[] {
   const small = Array.from(
     { length: 40 },
@@ -57,7 +58,7 @@ function corpus(): readonly (readonly [path: string, bytes: Bytes])[] {
 }
 
 /** xorshift32: the same on every machine. */
-function* dice(seed: number): Generator<number, never> {
+function* xorshift(seed: number): Generator<number, never> {
   for (let x = seed; ;) {
     x ^= x << 13
     x ^= x >>> 17
@@ -67,14 +68,14 @@ function* dice(seed: number): Generator<number, never> {
 }
 
 function noise(size: number, seed: number): Bytes {
-  const next = dice(seed)
+  const next = xorshift(seed)
   return Uint8Array.from({ length: size }, () => next.next().value & 255)
 }
 
 const words = 'const let of if else return await for new this null node chunk patch tree'.split(' ')
 
 function text(size: number, seed: number): Bytes {
-  const next = dice(seed)
+  const next = xorshift(seed)
   const lines: string[] = []
   for (let made = 0; made < size;) {
     const count = 2 + (next.next().value % 9)
@@ -89,9 +90,9 @@ function text(size: number, seed: number): Bytes {
   return fromText(lines.join('\n')).slice(0, size)
 }
 
-/** Snippets that come again, with addresses between them. */
+/** Imitates machine code: repeated snippets separated by addresses. */
 function program(size: number): Bytes {
-  const next = dice(77)
+  const next = xorshift(77)
   const snippets = Array.from({ length: 300 }, (_, i) => noise(6 + (i % 23), 1_000 + i))
   const out = new Uint8Array(size)
   const view = new DataView(out.buffer)
@@ -105,9 +106,9 @@ function program(size: number): Bytes {
   return out
 }
 
-/** Zeros with a few spoiled bytes. */
+/** Mostly zeros. */
 function pages(size: number): Bytes {
-  const next = dice(31)
+  const next = xorshift(31)
   const out = new Uint8Array(size)
   for (let i = 0; i < 200; i += 1) out[next.next().value % size] = 1 + (i % 200)
   return out

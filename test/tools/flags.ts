@@ -1,15 +1,12 @@
 import { basename, dirname } from 'node:path'
 import { parseArgs, type ParseArgsConfig } from 'node:util'
 
-/**
- * Flags of a program of ours: `--help` lists them and ends it with 0, an unknown one with 2, both
- * before anything is started. What a program is for stands at the head of its file.
- */
+/** Parses a script's flags. Exits with 0 after `--help` and with 2 on an unknown flag. */
 export function readFlags<const T extends ParseArgsConfig>(
   config: T
 ): ReturnType<typeof parseArgs<T>> {
-  const words = config.args ?? process.argv.slice(2)
-  if (words.includes('--help') || words.includes('-h')) {
+  const args = config.args ?? process.argv.slice(2)
+  if (args.includes('--help') || args.includes('-h')) {
     process.stdout.write(`${usageOf(config)}\n`)
     process.exit(0)
   }
@@ -23,9 +20,9 @@ export function readFlags<const T extends ParseArgsConfig>(
 }
 
 function usageOf({ options = {}, allowPositionals = false }: ParseArgsConfig): string {
-  const flags = Object.entries(options).map(([name, { type, default: usual }]) => {
+  const flags = Object.entries(options).map(([name, { type, default: fallback }]) => {
     const value =
-      type === 'boolean' ? '' : ` ${typeof usual === 'string' && usual !== '' ? usual : 'X'}`
+      type === 'boolean' ? '' : ` ${typeof fallback === 'string' && fallback !== '' ? fallback : 'X'}`
     return `[--${name}${value}]`
   })
   const [, script = ''] = process.argv

@@ -3,9 +3,8 @@ import { encodeSamples, goldenFiles } from '../records/goldens.ts'
 import { refusals } from '../records/refusals.ts'
 
 /**
- * Writes fixtures/records anew from the samples of test/records. Run it by hand, after a change of
- * layout that is meant and stands in the CHANGELOG: `node dist/test/tools/golden.js`. No test and
- * no build step calls it.
+ * Regenerates fixtures/records from the record samples. Run it manually, and only after an
+ * intentional format change listed in the changelog.
  */
 for (const file of goldenFiles) write(file, encodeSamples(file))
 write('refused', refusals())

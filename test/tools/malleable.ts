@@ -1,3 +1,4 @@
+/** Builds alternative Ed25519 signatures for malleability tests. */
 import { createHash } from 'node:crypto'
 import { alloc, copy, type Bytes } from '../../lib/base/bytes.ts'
 import { decodeEntry, encodeEntry } from '../../lib/records/authority/entries.ts'
@@ -13,7 +14,7 @@ export function plusOrder(entry: Entry): Entry {
   return encodeEntry({ key, signature: otherOrder(signature), proof: null })
 }
 
-/** The same of a bare signature. */
+/** Adds L to the S half of a raw signature. */
 export function otherOrder(signature: Bytes): Bytes {
   const own = copy(signature)
   let sum = groupOrder
@@ -28,7 +29,7 @@ export function otherSignature(statement: Statement, n: number): Entry {
   const { key, secret } = person(n)
   const nonce = nodePair(4_000 + n)
   const digest = sha512(nonce.key, key, statement.canonical)
-  const scalar = (scalarOf(nonce.secret) + little(digest) * scalarOf(secret)) % groupOrder
+  const scalar = (scalarOf(nonce.secret) + readLittleEndian(digest) * scalarOf(secret)) % groupOrder
   const signature = alloc(64)
   signature.set(nonce.key)
   for (let index = 0; index < 32; index++) {
@@ -42,7 +43,7 @@ function scalarOf(secret: Bytes): bigint {
   const bytes = sha512(secret.subarray(0, 32)).subarray(0, 32)
   bytes[0]! &= 248
   bytes[31] = (bytes[31]! & 127) | 64
-  return little(bytes)
+  return readLittleEndian(bytes)
 }
 
 function sha512(...parts: readonly Bytes[]): Bytes {
@@ -51,6 +52,6 @@ function sha512(...parts: readonly Bytes[]): Bytes {
   return Uint8Array.from(hasher.digest())
 }
 
-function little(bytes: Bytes): bigint {
+function readLittleEndian(bytes: Bytes): bigint {
   return bytes.reduceRight((sum, byte) => (sum << 8n) | BigInt(byte), 0n)
 }

@@ -9,16 +9,13 @@ interface Node {
   readonly target: string
 }
 
-/**
- * A disk in memory for tests, with what a real one does wrong on demand: it can fill up, and it can
- * fail at the n-th write. Folders appear with their files.
- */
+/** An in-memory disk with fault injection. Parent folders are implicit. */
 export class MemoryDisk implements Disk {
   readonly #nodes = new Map<string, Node>()
-  /** Every change, in order, as `verb path`. */
+  /** Every change, in order, as `operation path`. */
   readonly journal: string[] = []
-  /** Called before each change; may throw what a disk throws. */
-  beforeWrite: (verb: string, path: string) => void = () => {}
+  /** Called before each change. Throw to simulate a disk error. */
+  beforeWrite: (operation: string, path: string) => void = () => {}
 
   /** A second disk with the same content, as after a power cut and a restart. */
   fork(): MemoryDisk {
@@ -133,9 +130,9 @@ export class MemoryDisk implements Disk {
     return 1_000_000_000
   }
 
-  #change(verb: string, path: string): void {
-    this.beforeWrite(verb, path)
-    this.journal.push(`${verb} ${path}`)
+  #change(operation: string, path: string): void {
+    this.beforeWrite(operation, path)
+    this.journal.push(`${operation} ${path}`)
   }
 
   #put(path: string, node: Partial<Node>): void {

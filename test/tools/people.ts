@@ -29,16 +29,16 @@ import { keyPairFromSeed, sign, type KeyPair } from '../../lib/trust/keys.ts'
 import { signStatement } from '../../lib/trust/sign.ts'
 
 /**
- * People, trusts and statements for tests, made from numbers: the same number is the same person
- * with the same keys in every test. Nothing here is random and nothing reads a clock.
+ * Deterministic builders for keys, trusts and statements. Signers and nodes are identified by
+ * number.
  */
 
 export { testPolicy } from './policy.ts'
 
-/** The moment these tests live in: 2025-10-09, unix ms. */
+/** The fixed test time: 2025-10-09, in Unix ms. */
 export const testNowMs = 1_760_000_000_000
 
-/** The key pair of person `n`, the same at each call. */
+/** The key pair of signer `n`. */
 export function person(n: number): KeyPair {
   return keyPairFromSeed(hash([Uint8Array.of(n & 255, (n >> 8) & 255, (n >> 16) & 255)]))
 }
@@ -47,12 +47,12 @@ export function keyOf(n: number): Bytes {
   return person(n).key
 }
 
-/** 32 bytes that stand for an id or a core key nobody looks behind. */
+/** A placeholder id or core key. */
 export function idOf(n: number): Bytes {
   return hash([Uint8Array.of(1, n & 255, (n >> 8) & 255)])
 }
 
-/** Reporting key and swarm seed of node `n`; never the key of a person. */
+/** Reporting key and swarm seed of node `n`, distinct from all signer keys. */
 export function nodePair(n: number): KeyPair {
   return keyPairFromSeed(hash([Uint8Array.of(2, n & 255, (n >> 8) & 255, (n >> 16) & 255)]))
 }
@@ -65,12 +65,12 @@ export interface RoleSpec {
 }
 
 export interface TrustSpec extends Partial<Omit<Trust, 'roles'>> {
-  /** Role `draw` needs `anchors`, role `build` one organisation per member unless told else. */
+  /** Role `draw` needs `anchors`. Role `build` defaults to one organisation per member. */
   readonly roles?: Partial<Record<RoleName, RoleSpec>>
   readonly anchors?: readonly Anchor[]
 }
 
-/** Persons 1, 2, 3: any two release, any two are root, one brakes; person 4 enrols. */
+/** Signers 1 to 3: any two for root and release, any one for brake. Signer 4 enrols. */
 export const testRoles: Partial<Record<RoleName, RoleSpec>> = {
   root: { members: [1, 2, 3], threshold: 2 },
   release: { members: [1, 2, 3], threshold: 2 },
@@ -78,7 +78,7 @@ export const testRoles: Partial<Record<RoleName, RoleSpec>> = {
   enrol: { members: [4], threshold: 1 }
 }
 
-/** A valid trust, version 1 unless told otherwise, over `testRoles` unless told otherwise. */
+/** A valid trust, by default version 1 with `testRoles`. */
 export function makeTrust({ roles, anchors = [], ...fields }: TrustSpec = {}): Trust {
   return {
     name: 'demo',
@@ -134,7 +134,7 @@ export function makeAnchor(n: number): Anchor {
   return buildAnchor(keyOf(n), hash([Uint8Array.of(3, n & 255)]))
 }
 
-/** An artifact whose cores nobody holds. */
+/** An artifact with placeholder cores. */
 export function makeArtifact(n = 1, platform = 'linux-x64'): Artifact {
   return {
     component: '',
@@ -147,15 +147,15 @@ export function makeArtifact(n = 1, platform = 'linux-x64'): Artifact {
   }
 }
 
-/** A network in tests: T1, its statement and its id. */
+/** A network id and its first trust. */
 export interface TestNetwork {
   readonly id: Bytes
   readonly trust: Trust
-  /** T1, signed by every key it lists. */
+  /** The first trust, signed by every key it lists. */
   readonly first: Statement
 }
 
-/** Founds a network: T1 signed by everybody it lists (persons 1 to 64 are looked through). */
+/** Creates a network with a fully signed first trust. */
 export function foundNetwork(spec: TrustSpec = {}): TestNetwork {
   const trust = makeTrust(spec)
   const { bytes } = encodeBody({ tag: 'trust', trust })
@@ -166,7 +166,7 @@ export function foundNetwork(spec: TrustSpec = {}): TestNetwork {
   return { id: statementId(canonical), trust, first: signed(bare, signers) }
 }
 
-/** What a head says under a trust; of T1 the id is the network id. */
+/** A statement header. The id of the first trust is the network id. */
 export function headUnder(
   trustVersion: number,
   trustId: Bytes,
@@ -175,7 +175,7 @@ export function headUnder(
   return { trustVersion, trustId, issuedMs }
 }
 
-/** A release (1, 1) of channel `stable` under T1 of `network`. */
+/** Defaults to epoch 1, seq 1 of `stable` under the first trust. */
 export function makeRelease(network: Bytes, fields: Partial<Release> = {}): Release {
   return {
     head: headUnder(1, network),
@@ -198,7 +198,7 @@ export function makeRelease(network: Bytes, fields: Partial<Release> = {}): Rele
   }
 }
 
-/** A pause of `release` under T1 of `network`, unless told otherwise. */
+/** Defaults to a pause under the first trust. */
 export function makeControl(
   network: Bytes,
   release: Bytes,
@@ -249,12 +249,12 @@ export function unsigned(network: Bytes, body: KnownBody): Statement {
   return { network, type, body: bytes, canonical, entries: [] }
 }
 
-/** One person's entry on a statement. */
+/** The signature entry of signer `n`. */
 export function entryOf(statement: Statement, n: number, proof: Bytes | null = null): Entry {
   return signStatement(statement.canonical, person(n), proof)
 }
 
-/** The statement with these persons' signatures beside those it has. */
+/** Returns the statement with added signatures. */
 export function signed(statement: Statement, signers: readonly number[]): Statement {
   const entries = signers.map((n) => entryOf(statement, n))
   return { ...statement, entries: [...statement.entries, ...entries] }
@@ -292,7 +292,7 @@ export function signRevoke(
   return signed(unsigned(network, { tag: 'revoke', revoke }), signers)
 }
 
-/** A drawer's entry with her one-time value for `drawNumber`. */
+/** A drawer's entry with the one-time value for `drawNumber`. */
 export function drawEntry(
   statement: Statement,
   n: number,
@@ -306,7 +306,7 @@ export function idOfStatement(statement: Statement): Bytes {
   return statementId(statement.canonical)
 }
 
-/** As carriers bring it. */
+/** Encodes a statement for transport. */
 export function wire(statement: Statement): Bytes {
   return encodeStatement(statement)
 }
@@ -320,7 +320,7 @@ export interface MembershipSpec {
   /** Number of the node; its key is `nodePair(node)`. */
   readonly node: number
   readonly certificateFields?: Partial<CertificateFields>
-  /** Person who enrols; 4 has the role in `testRoles`. */
+  /** Signer number of the enroller; defaults to 4. */
   readonly enroller?: number
 }
 

@@ -1,27 +1,27 @@
 import type { Code } from '../../lib/base/codes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 
-/** The code with which something is refused, or null where it is not; other failures are thrown. */
+/** The code of the `OtaError` that `run` throws, or null. Other errors are rethrown. */
 export function refusalOf(run: () => unknown): Code | null {
   try {
     run()
     return null
   } catch (error) {
-    return coded(error)
+    return codeOrThrow(error)
   }
 }
 
-/** The same of a deed that takes its time. */
-export async function codeOf(deed: Promise<unknown>): Promise<Code | null> {
+/** Like `refusalOf`, for a promise. */
+export async function codeOf(promise: Promise<unknown>): Promise<Code | null> {
   try {
-    await deed
+    await promise
     return null
   } catch (error) {
-    return coded(error)
+    return codeOrThrow(error)
   }
 }
 
-function coded(error: unknown): Code {
+function codeOrThrow(error: unknown): Code {
   if (isOtaError(error)) return error.code
   throw error
 }

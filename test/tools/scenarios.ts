@@ -1,17 +1,18 @@
+/** Maps the scenarios in docs/attacks.md to the tests that cover them. */
 import type { TestResult } from './run/tap.ts'
 import { readCode, sourceFiles } from './sources.ts'
 
 export const attacksPage = 'docs/attacks.md'
 
-/** A test, by the file it lies in and the sentence that names it. */
+/** A test's file and title. */
 export interface Named {
   readonly path: string
   readonly name: string
-  /** Scenarios that the sentence says, as in `S41 an older release …`. */
+  /** Scenario numbers in the title, such as 41 for `S41`. */
   readonly scenarios: readonly number[]
 }
 
-/** Every test whose name says a scenario, in the order of the sources. */
+/** All tests with a scenario number in their title. */
 export function namedTests(): readonly Named[] {
   const found: Named[] = []
   for (const path of sourceFiles('test').toSorted()) {
@@ -26,7 +27,7 @@ export function namedTests(): readonly Named[] {
   return found
 }
 
-/** Test files by the scenarios that the names of their tests say. */
+/** Test files by scenario number. */
 export function shownBy(): ReadonlyMap<number, readonly string[]> {
   const found = new Map<number, string[]>()
   for (const { path, scenarios } of namedTests()) {
@@ -38,7 +39,7 @@ export function shownBy(): ReadonlyMap<number, readonly string[]> {
   return found
 }
 
-/** Numbers as people write them: `S1-S3 S7`. */
+/** Formats numbers as ranges: `S1-S3 S7`. */
 export function ranges(numbers: readonly number[]): string {
   const parts: string[] = []
   const sorted = numbers.toSorted((a, b) => a - b)
@@ -74,7 +75,7 @@ export function scenarioLine(all: readonly number[], results: readonly TestResul
 const upTo = (first: number, last: number): readonly number[] =>
   Array.from({ length: last - first + 1 }, (_, i) => first + i)
 
-/** Scenarios of trust and authority: every one of them has its test. */
+/** Trust and authority scenarios, each of which must have a test. */
 export const ofTrust: readonly number[] = [
   ...upTo(1, 48),
   ...upTo(54, 56),
@@ -97,7 +98,7 @@ export function rowsOf(page: string): ReadonlyMap<number, readonly string[]> {
   return new Map(found)
 }
 
-/** The page with the last column of each row as the tests are now. */
+/** Returns the page with its test column updated. */
 export function withTests(page: string): string {
   const shown = shownBy()
   return page.replaceAll(row, (_, start: string, number: string) => {

@@ -29,8 +29,8 @@ function after(...statements: readonly Statement[]): Believed {
   }, empty)
 }
 
-/** The digest as it is written down, by hand. */
-function byHand(
+/** An independent implementation of the authority digest. */
+function referenceDigest(
   trust: Bytes,
   channels: readonly [string, Bytes][],
   live: readonly Bytes[]
@@ -41,9 +41,9 @@ function byHand(
   return toHex(hash([concat(parts)]))
 }
 
-test('the authority digest is what its definition says', (t) => {
-  t.is(toHex(authorityDigest(empty)), byHand(alloc(32), [], []))
-  t.is(toHex(authorityDigest(after(network.first))), byHand(network.id, [], []))
+test('the authority digest matches its specification', (t) => {
+  t.is(toHex(authorityDigest(empty)), referenceDigest(alloc(32), [], []))
+  t.is(toHex(authorityDigest(after(network.first))), referenceDigest(network.id, [], []))
   const stable = signRelease(network.id, makeRelease(network.id))
   const newer = signRelease(network.id, makeRelease(network.id, { seq: 2 }))
   const beta = signRelease(network.id, makeRelease(network.id, { channel: 'beta' }))
@@ -52,7 +52,7 @@ test('the authority digest is what its definition says', (t) => {
   const live = [pause, revoke].map(idOfStatement).toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
   t.is(
     toHex(authorityDigest(after(network.first, stable, newer, beta, pause, revoke))),
-    byHand(
+    referenceDigest(
       network.id,
       [
         ['beta', idOfStatement(beta)],
@@ -63,7 +63,7 @@ test('the authority digest is what its definition says', (t) => {
   )
 })
 
-test('two releases of one number stand in the digest as one hash of both', (t) => {
+test('conflicting releases contribute one combined hash', (t) => {
   const pair = ['a', 'b', 'c'].map((notes) =>
     signRelease(network.id, makeRelease(network.id, { notes }))
   )
@@ -71,11 +71,11 @@ test('two releases of one number stand in the digest as one hash of both', (t) =
   const both = hash([ids[0]!, ids[1]!])
   t.is(
     toHex(authorityDigest(after(network.first, ...pair))),
-    byHand(network.id, [['stable', both]], [])
+    referenceDigest(network.id, [['stable', both]], [])
   )
 })
 
-test('what is pending or lifted is in no digest', (t) => {
+test('pending and lifted statements do not affect the digest', (t) => {
   const base = authorityDigest(after(network.first))
   const short = signRelease(network.id, makeRelease(network.id), [1])
   t.alike(authorityDigest(after(network.first, short)), base)

@@ -23,7 +23,7 @@ import {
   unsigned
 } from '../tools/people.ts'
 
-// Persons 1 and 2 draw, any two of 1, 2, 3 release.
+// Signers 1 and 2 are drawers. Releases need two of signers 1 to 3.
 const anchors = [makeAnchor(1), makeAnchor(2)]
 const network = foundNetwork({ roles: { draw: { members: [1, 2] } }, anchors })
 const drawers = anchors
@@ -72,7 +72,7 @@ test('a proof lets anybody check the seed with hashes alone', (t) => {
   )
 })
 
-test('without drawers there is nothing to prove; without their values no seed', (t) => {
+test('a proof requires drawers and all their values', (t) => {
   const plain = signRelease(network.id, makeRelease(network.id))
   const believed = after(network.first, plain, signed(bare, [1, 2]))
   const known = releaseOf(believed, idOfStatement(plain))!

@@ -79,7 +79,7 @@ test('S100 a draw value counts only for its own key, number and root', (t) => {
   }
 })
 
-test('every one of an anchor has a proof that meets its root', (t) => {
+test('proofs across an anchor verify against its root', (t) => {
   let met = 0
   for (let drawNumber = 0; drawNumber < drawValues; drawNumber += 37) {
     const claim = { key: key2, root: anchor2.root, first: 0, drawNumber }

@@ -1,3 +1,4 @@
+/** Eviction of statements when the trust state reaches its limits. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
@@ -40,7 +41,7 @@ import {
 const alone = { members: [1, 2, 3], threshold: 1 }
 const network = foundNetwork({ roles: { root: alone, release: alone } })
 const { id } = network
-const start = taken(believeNothing(id), [network.first])
+const start = admitAll(believeNothing(id), [network.first])
 
 function releaseOf(seq: number, fields: Partial<Release> = {}): Statement {
   const head = headUnder(1, id, testNowMs + seq)
@@ -55,27 +56,27 @@ function releases(count: number, from = 1, fields: Partial<Release> = {}): reado
   return Array.from({ length: count }, (_, index) => releaseOf(from + index, fields))
 }
 
-interface Taken {
+interface BatchResult {
   readonly believed: Believed
   readonly rulings: readonly Ruling[]
 }
 
-function round(before: Believed, all: readonly Statement[], inUse: readonly Bytes[] = []): Taken {
+function admitBatch(before: Believed, all: readonly Statement[], inUse: readonly Bytes[] = []): BatchResult {
   const admission = new Admission(before, { inUse })
   const rulings = all.map((one) => admission.take(one, testNowMs))
   return { believed: admission.believed(), rulings }
 }
 
-function taken(before: Believed, all: readonly Statement[]): Believed {
-  return round(before, all).believed
+function admitAll(before: Believed, all: readonly Statement[]): Believed {
+  return admitBatch(before, all).believed
 }
 
 function holds({ held }: Believed, statement: Statement): boolean {
   return held.has(toHex(idOfStatement(statement)))
 }
 
-/** What somebody believes who never forgets: everything, settled at once. */
-function remembering(before: Believed, all: readonly Statement[]): Believed {
+/** The trust state that would result without eviction. */
+function withoutEviction(before: Believed, all: readonly Statement[]): Believed {
   let items = new Map(baseOf(before).items)
   for (const one of all) {
     const verdict = admit(start, one, testNowMs)
@@ -86,19 +87,19 @@ function remembering(before: Believed, all: readonly Statement[]): Believed {
   return settle({ ...baseOf(before), items })
 }
 
-test('the newest releases stay, older ones go, and the digest is what it would be', (t) => {
+test('evicts the oldest releases without changing the digest', (t) => {
   const all = releases(400)
-  const believed = taken(start, all)
+  const believed = admitAll(start, all)
   t.is(believed.held.size, authoritySetMax)
   t.ok(all.slice(-releasesKeptMax).every((one) => holds(believed, one)))
   t.absent(holds(believed, all[0]!))
-  t.alike(authorityDigest(believed), authorityDigest(remembering(start, all)))
+  t.alike(authorityDigest(believed), authorityDigest(withoutEviction(start, all)))
   const again = admit(believed, all[0]!, testNowMs)
-  t.is(again.tag === 'refused' && again.code, 'OVER_LIMIT', 'what is older than all has no place')
-  t.is(taken(start, all.slice(0, 255)).held.size, 256, 'below the bound nothing is forgotten')
+  t.is(again.tag === 'refused' && again.code, 'OVER_LIMIT', 'an evicted release is refused')
+  t.is(admitAll(start, all.slice(0, 255)).held.size, 256, 'below the bound nothing is forgotten')
 })
 
-test('no flood of whatever kind makes a node forget a refusal, a floor or a trust', (t) => {
+test('a flood never evicts a pause, abort, floor or trust', (t) => {
   const [first, second, third] = releases(3)
   const abort = controlOf(idOfStatement(first!), {
     action: 'abort',
@@ -108,7 +109,7 @@ test('no flood of whatever kind makes a node forget a refusal, a floor or a trus
   const standing = releaseOf(4, { floor: { tag: 'self' } })
   const next = signTrust(id, makeTrust({ version: 2, roles: { root: alone, release: alone } }), [1])
   const early = [first!, second!, third!, abort, pause, standing, next]
-  const before = taken(start, early)
+  const before = admitAll(start, early)
   const ids = [first!, second!, third!].map(idOfStatement)
   const was = ids.map((one) => stops(before, one))
   const target = idOfStatement(releaseOf(10))
@@ -118,7 +119,7 @@ test('no flood of whatever kind makes a node forget a refusal, a floor or a trus
     ...Array.from({ length: 300 }, (_, index) => wideningOf(target, index)),
     ...Array.from({ length: 200 }, (_, index) => eraOf(index + 1))
   ]
-  const { believed } = round(before, flood)
+  const { believed } = admitBatch(before, flood)
   for (const one of [abort, pause, standing, second!, next, network.first]) {
     t.ok(holds(believed, one))
   }
@@ -127,15 +128,15 @@ test('no flood of whatever kind makes a node forget a refusal, a floor or a trus
     was,
     'the same refusals, by the same statements'
   )
-  // Replayed, what was forgotten meets its floor again: nobody installs it.
+  // The floor still blocks an old release that is replayed.
   const lower = releaseOf(3, { channel: 'stable', notes: 'late' })
-  const back = round(before, [...flood, lower], [idOfStatement(lower)]).believed
+  const back = admitBatch(before, [...flood, lower], [idOfStatement(lower)]).believed
   t.alike(refusals(back, idOfStatement(lower)).floor?.by, idOfStatement(standing))
   t.ok(believed.held.size <= authoritySetMax)
   t.alike(
     authorityDigest(believed),
-    authorityDigest(remembering(before, flood)),
-    'and the digest does not tell who forgot'
+    authorityDigest(withoutEviction(before, flood)),
+    'the digest is unchanged'
   )
 })
 
@@ -150,14 +151,14 @@ const wideningOf = (release: Bytes, index: number): Statement =>
 const eraOf = (seq: number): Statement =>
   signEra(id, makeEra(id, { seq, action: seq % 2 === 0 ? 'cancel' : 'announce' }), [1])
 
-test('S65 a lifted pause may be forgotten, and its replay still changes nothing', (t) => {
+test('S65 replaying an evicted, lifted pause has no effect', (t) => {
   const target = releaseOf(1)
   const release = idOfStatement(target)
   const pauses = Array.from({ length: 64 }, (_, n) => controlOf(release, { reason: `${n}` }))
   const lifts = pauses.map(idOfStatement).toSorted((a, b) => (toHex(a) < toHex(b) ? -1 : 1))
   const resume = controlOf(release, { action: 'resume', resume: 1, lifts })
-  const before = taken(start, [target, ...pauses, resume])
-  const believed = taken(before, releases(400, 10))
+  const before = admitAll(start, [target, ...pauses, resume])
+  const believed = admitAll(before, releases(400, 10))
   t.ok(
     pauses.every((one) => !holds(believed, one)),
     'they made place'
@@ -166,41 +167,41 @@ test('S65 a lifted pause may be forgotten, and its replay still changes nothing'
     holds(believed, resume) && holds(believed, target),
     'what lifted them stays, and its release'
   )
-  const replayed = taken(believed, pauses)
+  const replayed = admitAll(believed, pauses)
   t.is(refusals(replayed, release).paused.length, 0)
   t.ok(isLifted(replayed, idOfStatement(pauses[0]!)))
   t.is(resumeNumber(replayed, release), 1)
   t.alike(authorityDigest(replayed), authorityDigest(believed))
 })
 
-test('a release that the node runs is never forgotten, whatever its age', (t) => {
+test('a release in use is never evicted', (t) => {
   const [running] = releases(1)
   const runningId = idOfStatement(running!)
-  const before = taken(start, [running!])
-  t.absent(holds(taken(before, releases(400, 10)), running!))
-  const kept = round(before, releases(400, 10), [runningId]).believed
+  const before = admitAll(start, [running!])
+  t.absent(holds(admitAll(before, releases(400, 10)), running!))
+  const kept = admitBatch(before, releases(400, 10), [runningId]).believed
   t.ok(holds(kept, running!))
   t.is(kept.held.size, authoritySetMax)
 })
 
-test('two of one number stay as the proof, and both of one draw number', (t) => {
+test('conflicting releases are kept as proof', (t) => {
   const twins = Array.from({ length: 400 }, (_, index) => twinOf(index))
-  const believed = taken(start, twins)
+  const believed = admitAll(start, twins)
   t.is(believed.held.size, authoritySetMax)
   t.ok(admittedReleases(believed, 'stable').length >= 2)
-  t.alike(authorityDigest(believed), authorityDigest(remembering(start, twins)))
+  t.alike(authorityDigest(believed), authorityDigest(withoutEviction(start, twins)))
 })
 
-test('refusals have a share per trust: a thief of old keys fills that of their trust only', (t) => {
+test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
   const roles = { root: alone, release: { members: [5, 6], threshold: 1 } }
   const next = signTrust(id, makeTrust({ version: 2, roles }), [1])
   const target = releaseOf(1, { head: headUnder(2, idOfStatement(next)) })
   const genuine = controlOf(idOfStatement(releaseOf(2)), { action: 'abort' })
-  const before = taken(start, [next, genuine])
+  const before = admitAll(start, [next, genuine])
   const junk = Array.from({ length: lastingMax + 40 }, (_, index) =>
     controlOf(idOf(index), { action: 'abort' })
   )
-  const { believed, rulings } = round(before, junk)
+  const { believed, rulings } = admitBatch(before, junk)
   t.is(rulings.filter(({ tag }) => tag === 'admitted').length, lastingMax - 1)
   const last = rulings.at(-1)!
   t.is(last.tag === 'refused' && last.code, 'OVER_LIMIT')
@@ -211,27 +212,27 @@ test('refusals have a share per trust: a thief of old keys fills that of their t
     makeControl(id, idOfStatement(target), { action: 'abort', head }),
     [5]
   )
-  const { rulings: after, believed: stopped } = round(believed, [honest])
-  t.is(after[0]!.tag, 'admitted', 'whoever has office today has a share of their own')
+  const { rulings: after, believed: stopped } = admitBatch(believed, [honest])
+  t.is(after[0]!.tag, 'admitted', 'current signers have their own quota')
   t.is(refusals(stopped, idOfStatement(target)).aborted.length, 1)
   const stolen = Array.from({ length: lastingMax + 5 }, (_, index) =>
     signRevoke(id, makeRevoke(id, nodePair(index).key), [4])
   )
-  const { believed: crowded, rulings: revoked } = round(before, stolen)
+  const { believed: crowded, rulings: revoked } = admitBatch(before, stolen)
   t.is(revoked.filter(({ tag }) => tag === 'admitted').length, lastingMax)
-  t.is(round(crowded, [genuine, honest]).rulings[1]!.tag, 'admitted', 'an enrol key fills its own')
+  t.is(admitBatch(crowded, [genuine, honest]).rulings[1]!.tag, 'admitted', 'an enrol key fills its own')
 })
 
-test('a ninth channel gets no place, and an eighth is not pushed out', (t) => {
+test('rejects a ninth channel and keeps the first eight', (t) => {
   const names = Array.from({ length: channelsMax + 1 }, (_, index) => `c${index}`)
   const all = names.map((channel) => releaseOf(1, { channel }))
-  const { believed, rulings } = round(start, all)
+  const { believed, rulings } = admitBatch(start, all)
   t.is(rulings.filter(({ tag }) => tag === 'admitted').length, channelsMax)
   const last = rulings.at(-1)!
   t.is(last.tag === 'refused' && last.code, 'OVER_LIMIT')
-  t.is(round(believed, [releaseOf(2, { channel: 'c0' })]).rulings[0]!.tag, 'admitted')
+  t.is(admitBatch(believed, [releaseOf(2, { channel: 'c0' })]).rulings[0]!.tag, 'admitted')
   const flood = names.slice(0, 8).flatMap((channel) => releases(60, 2, { channel }))
-  const full = taken(believed, flood)
+  const full = admitAll(believed, flood)
   t.is(full.held.size, authoritySetMax)
   for (const channel of names.slice(0, 8)) {
     t.ok(admittedReleases(full, channel).length >= releasesKeptMax, channel)
@@ -246,7 +247,7 @@ test('S17 of a forked trust a few rivals are kept, the rest are refused', (t) =>
       [1]
     )
   )
-  const { believed, rulings } = round(start, rivals)
+  const { believed, rulings } = admitBatch(start, rivals)
   t.is(believed.fork.length, rivalsMax)
   t.is(rulings.filter(({ tag }) => tag === 'refused').length, 4)
 })

@@ -5,12 +5,12 @@ import { formatJoin, parseJoin } from '../../lib/trust/join.ts'
 import { toName } from '../../lib/trust/names.ts'
 import { idOf } from '../tools/people.ts'
 
-test('a join string says the network and, if it can, a trust not to go below', (t) => {
+test('a join string holds the network id and an optional checkpoint', (t) => {
   const network = idOf(1)
   const checkpoint = { version: 12, id: idOf(2) }
   t.is(formatJoin(network), toName(network))
   t.is(formatJoin(network, checkpoint), `${toName(network)}@12:${toName(idOf(2))}`)
-  // as a mail program breaks it
+  // Line-wrapped, as by a mail client.
   const read = parseJoin(` ${formatJoin(network, checkpoint).replace(':', ':\r\n  ')}\n`)
   t.is(toHex(read.network), toHex(network))
   t.is(read.checkpoint?.version, 12)
@@ -18,7 +18,7 @@ test('a join string says the network and, if it can, a trust not to go below', (
   t.is(parseJoin(toName(network)).checkpoint, null)
 })
 
-test('any other text is refused', (t) => {
+test('rejects malformed join strings', (t) => {
   const good = toName(idOf(1))
   const bad = ['', 'x', good.slice(1), `${good}@`, `${good}@1`, `${good}@0:${good}`]
   bad.push(`${good}@1:${good}@2`, `${good}@-1:${good}`, `${good}@1.5:${good}`, `${good}@1:x`)

@@ -8,7 +8,7 @@ const bytes = (view: DataView, size: number) =>
 const key32 = uint8Array({ minLength: 32, maxLength: 32 })
 const before = uint8Array({ maxLength: 96 })
 
-test('hashes of very many keys are those of the library, whoever takes turns', (t) => {
+test('interleaved batch hashers match libsodium', (t) => {
   assert(
     property(before, key32, array(key32, { maxLength: 4 }), (head, salt, keys) => {
       const plain = new ManyHashes(head, { size: 32 })

@@ -1,3 +1,4 @@
+/** Offline verification of statement files. */
 import test from 'brittle'
 import type { Statement } from '../../lib/records/authority/statement.ts'
 import type { Believed } from '../../lib/trust/belief/believed.ts'
@@ -20,7 +21,7 @@ import {
   wire
 } from '../tools/people.ts'
 
-// Any two of persons 1, 2, 3 release.
+// Releases need two of signers 1 to 3.
 const network = foundNetwork()
 const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
 const release = makeRelease(network.id)
@@ -33,28 +34,28 @@ function after(...statements: readonly Statement[]): Believed {
   }, believeNothing(network.id))
 }
 
-function told({ code, have, need, signers }: Judgement): string {
+function summary({ code, have, need, signers }: Judgement): string {
   return `${code ?? 'good'} ${have}/${need} ${signers.toSorted().join(' ')}`.trim()
 }
 
-test('a first trust proves itself, and founds the belief that others are judged by', (t) => {
-  const judged = judgeOffline(wire(network.first), null)
-  t.is(told(judged), 'good 3/2 p1 p2 p3')
-  t.is(judged.tag, 'trust')
-  t.alike(judged.id, network.id)
-  t.is(told(judgeOffline(wire(signed(bare, [1, 3])), judged.believed)), 'good 2/2 p1 p3')
+test('the first trust is self-verifying and anchors other statements', (t) => {
+  const result = judgeOffline(wire(network.first), null)
+  t.is(summary(result), 'good 3/2 p1 p2 p3')
+  t.is(result.tag, 'trust')
+  t.alike(result.id, network.id)
+  t.is(summary(judgeOffline(wire(signed(bare, [1, 3])), result.believed)), 'good 2/2 p1 p3')
   const short = { ...network.first, entries: network.first.entries.slice(1) }
   t.is(judgeOffline(wire(short), null).code, 'BAD_TRUST', 'S94: a listed key is missing')
   t.is(judgeOffline(wire(second), null).code, 'TRUST_GAP', 'a later one proves nothing by itself')
   t.is(judgeOffline(wire(signed(bare, [1, 2])), null).code, 'TRUST_GAP')
 })
 
-test('a file is judged by its own signatures, not by those that are held of it', (t) => {
+test('only the signatures in the file count', (t) => {
   const believed = after(network.first, second, signed(bare, [1, 2]))
-  t.is(told(judgeOffline(wire(signed(bare, [2, 3])), believed)), 'good 2/2 p2 p3')
-  t.is(told(judgeOffline(wire(signed(bare, [1])), believed)), 'THRESHOLD_NOT_MET 1/2 p1')
-  t.is(told(judgeOffline(wire(bare), believed)), 'THRESHOLD_NOT_MET 0/2')
-  t.is(told(judgeOffline(wire(signed(bare, [66, 67])), believed)), 'THRESHOLD_NOT_MET 0/2')
+  t.is(summary(judgeOffline(wire(signed(bare, [2, 3])), believed)), 'good 2/2 p2 p3')
+  t.is(summary(judgeOffline(wire(signed(bare, [1])), believed)), 'THRESHOLD_NOT_MET 1/2 p1')
+  t.is(summary(judgeOffline(wire(bare), believed)), 'THRESHOLD_NOT_MET 0/2')
+  t.is(summary(judgeOffline(wire(signed(bare, [66, 67])), believed)), 'THRESHOLD_NOT_MET 0/2')
   const half = { ...second, entries: second.entries.slice(1) }
   t.is(judgeOffline(wire(half), believed).code, 'THRESHOLD_NOT_MET', 'nor is a trust')
   t.is(judgeOffline(wire(second), believed).code, null)
@@ -69,7 +70,7 @@ function unsignedTwin(): Statement {
   })
 }
 
-test('what admission refuses is refused offline, by the same code', (t) => {
+test('offline verification uses the same error codes as admission', (t) => {
   const believed = after(network.first, signed(bare, [1, 2]))
   const other = foundNetwork({ name: 'elsewhere' })
   const id = idOfStatement(bare)
@@ -92,14 +93,14 @@ test('what admission refuses is refused offline, by the same code', (t) => {
   for (const [code, bytes] of cases) t.is(judgeOffline(bytes, believed).code, code)
 })
 
-test('S17 a forked trust is told as one', (t) => {
+test('S17 reports a trust fork', (t) => {
   const rival = signTrust(network.id, makeTrust({ version: 2, feeds: [] }), [1, 3])
   const believed = after(network.first, second, rival)
   t.is(judgeOffline(wire(second), believed).code, 'TRUST_FORK')
   t.is(judgeOffline(wire(rival), believed).code, 'TRUST_FORK')
 })
 
-test('a folder is judged as a whole, whatever the order of its files', (t) => {
+test('a folder verifies regardless of file order', (t) => {
   const head = headUnder(2, idOfStatement(second))
   const under = signRelease(network.id, makeRelease(network.id, { head, seq: 2 }), [1, 2])
   const files = [under, signed(bare, [1]), second, network.first].map(wire)
@@ -111,7 +112,7 @@ test('a folder is judged as a whole, whatever the order of its files', (t) => {
   t.alike(
     judgeAllOffline(halves, null).map(({ code }) => code),
     ['THRESHOLD_NOT_MET', 'THRESHOLD_NOT_MET', null],
-    'two halves lie there, and each is one'
+    'signatures in separate files are not merged'
   )
   t.alike(judgeAllOffline([], null), [])
 })

@@ -1,3 +1,4 @@
+/** Wiping of secret material from memory. */
 import test from 'brittle'
 import sodium from 'sodium-native'
 import { concat, equal, isZero, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -17,7 +18,7 @@ const options = {
 const secret = hash([Uint8Array.of(3)])
 const passphrase = Uint8Array.of(104, 101, 108, 108, 111)
 
-/** What is overwritten while `work` runs, as it was before. */
+/** Returns the prior contents of each buffer wiped during `work`. */
 async function wipedBy(work: () => unknown): Promise<readonly Bytes[]> {
   const seen: Bytes[] = []
   const writable: { sodium_memzero: (bytes: Uint8Array) => void } = sodium
@@ -46,7 +47,7 @@ test('a wiped buffer is zeros', (t) => {
   t.ok(verify(Uint8Array.of(1), signature, pair.key), 'what it signed stands')
 })
 
-test('the key of a box is gone when it is shut, opened, or refuses to open', async (t) => {
+test('the derived key is wiped after sealing, opening or failing', async (t) => {
   let box: Bytes = new Uint8Array(0)
   const sealing = await wipedBy(async () => {
     box = await sealSecret(secret, passphrase, options)
@@ -69,7 +70,7 @@ test('the key of a box is gone when it is shut, opened, or refuses to open', asy
   t.is(failed.length, 1, 'a seal that fails leaves no key either')
 })
 
-test('of an anchor neither the secret nor an unspoken value stays in our buffers', async (t) => {
+test('building an anchor wipes copies of its secret and unrevealed values', async (t) => {
   const own = secret.slice()
   let anchor = buildAnchor(keyOf(1), own)
   const { root } = anchor

@@ -32,15 +32,15 @@ import {
 } from '../tools/people.ts'
 import { testPolicy } from '../tools/policy.ts'
 
-// Everything a network can say, in one hat: rotations, a fork and what heals it, a raised epoch,
-// releases of one number and of one draw number, controls and what lifts them, drafts.
+// Compares incremental admission with full derivation over rotations, forks, epochs, conflicting
+// releases, controls and drafts.
 const anchors = [makeAnchor(3)]
 const draw = { draw: { members: [3] } }
 const network = foundNetwork({ roles: draw, anchors })
 const { id } = network
 
-function trustOf(version: number, people: readonly number[], spec: TrustSpec = {}): Statement {
-  const role = { members: people, threshold: 2 }
+function trustOf(version: number, members: readonly number[], spec: TrustSpec = {}): Statement {
+  const role = { members, threshold: 2 }
   const roles = { root: role, release: role, ...draw }
   const trust = makeTrust({ version, anchors, ...spec, roles })
   return signTrust(id, trust, [1, 2, 3, 11, 12])
@@ -60,7 +60,7 @@ const twin = signRelease(id, makeRelease(id, { seq: 2, notes: 'twin' }), [2, 3, 
 const beta = signRelease(id, makeRelease(id, { channel: 'beta', seq: 7, head: under }), [2, 3])
 const after = signRelease(id, makeRelease(id, { epoch: 2, head: late }), [11, 12])
 
-/** Two releases over one draw number; person 3 gave her value to both. */
+/** Two releases that reuse a draw number. */
 const drawn = [5, 6].map((seq) => {
   const fields = { seq, drawers: [anchors[0]!.key], drawNumber: 9 }
   const bare = unsigned(id, { tag: 'release', release: makeRelease(id, fields) })
@@ -91,7 +91,7 @@ const tooFar = control(idOfStatement(strict), { action: 'widen', stage: 3 })
 const era = signEra(id, makeEra(id), [2, 3])
 const cancelled = signEra(id, makeEra(id, { seq: 2, action: 'cancel' }), [2, 3])
 const revoke = signRevoke(id, makeRevoke(id, nodePair(5).key), [4])
-/** What a newer node could read: ignorable from 128 on, critical below. */
+/** A statement of an unknown type: ignorable from 128 up, critical below. */
 const unknown = (type: number): Statement => {
   const { body } = unsigned(id, { tag: 'release', release: makeRelease(id) })
   const canonical = encodeCanonical(id, type, body)
@@ -122,19 +122,19 @@ const statements = [
   revoke,
   ...later
 ]
-/** Each whole, and each signature by itself, as from a carrier of its own. */
-const carriers = [
+/** Each statement, both complete and split into single signatures. */
+const deliveries = [
   ...statements,
   ...statements.flatMap((one) => one.entries.map((entry) => ({ ...one, entries: [entry] })))
 ]
-const places = [...carriers.keys()]
+const places = [...deliveries.keys()]
 
 function ids(list: readonly { readonly id: Uint8Array }[]): string {
   return list.map((one) => toHex(one.id).slice(0, 12)).join(' ')
 }
 
-/** All that a belief says, in words; the order of `held` is nobody's business. */
-function words(believed: Believed): string {
+/** Serializes a trust state, ignoring insertion order. */
+function snapshot(believed: Believed): string {
   const { trust, trusts, fork, adopted, releases, controls, eras, revokes, lifted } = believed
   const held = [...believed.held]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
@@ -157,21 +157,21 @@ function start(): Believed {
   return verdict.believed
 }
 
-test('every step ends in what a settlement of everything held says', (t) => {
+test('incremental admission matches full derivation at every step', (t) => {
   let steps = 0
   const tags = new Set<string>()
   assert(
     property(shuffledSubarray(places), (order) => {
       let believed = start()
       for (const place of order) {
-        const verdict = admit(believed, carriers[place]!, testNowMs)
+        const verdict = admit(believed, deliveries[place]!, testNowMs)
         tags.add('code' in verdict ? `${verdict.tag} ${verdict.code}` : verdict.tag)
         if (!('believed' in verdict) || verdict.believed === null) continue
         believed = verdict.believed
         steps++
-        const whole = words(settle(baseOf(believed)))
-        if (words(believed) !== whole) {
-          throw new Error(`after ${place}:\n${words(believed)}\n---\n${whole}`)
+        const whole = snapshot(settle(baseOf(believed)))
+        if (snapshot(believed) !== whole) {
+          throw new Error(`after ${place}:\n${snapshot(believed)}\n---\n${whole}`)
         }
       }
     }),
@@ -192,14 +192,14 @@ test('every step ends in what a settlement of everything held says', (t) => {
   }
 })
 
-test('a round of many statements ends where they end one by one', (t) => {
+test('the result is independent of batch size', (t) => {
   const cut = constantFrom(3, 8, 400)
   assert(
     property(tuple(shuffledSubarray(places), cut), ([order, size]) => {
-      const single = inRounds(order, 1)
-      const rounds = inRounds(order, size)
-      if (words(single) !== words(rounds)) {
-        throw new Error(`${words(single)}\n---\n${words(rounds)}`)
+      const single = inBatches(order, 1)
+      const rounds = inBatches(order, size)
+      if (snapshot(single) !== snapshot(rounds)) {
+        throw new Error(`${snapshot(single)}\n---\n${snapshot(rounds)}`)
       }
     }),
     { numRuns: 120 }
@@ -207,26 +207,26 @@ test('a round of many statements ends where they end one by one', (t) => {
   t.pass('rounds of 1, 3, 8 and all')
 })
 
-function inRounds(order: readonly number[], size: number): Believed {
+function inBatches(order: readonly number[], size: number): Believed {
   let believed = start()
   for (let at = 0; at < order.length; at += size) {
     const admission = new Admission(believed)
-    for (const place of order.slice(at, at + size)) admission.take(carriers[place]!, testNowMs)
+    for (const place of order.slice(at, at + size)) admission.take(deliveries[place]!, testNowMs)
     believed = admission.believed()
   }
   return believed
 }
 
-test('what a round is made from stays as it was', (t) => {
+test('admission does not mutate earlier states', (t) => {
   const before = start()
-  const was = words(before)
+  const was = snapshot(before)
   const admission = new Admission(before)
   t.is(admission.believed(), before, 'nothing taken, nothing new')
-  admission.take(carriers[0]!, testNowMs)
+  admission.take(deliveries[0]!, testNowMs)
   const between = admission.believed()
-  const text = words(between)
-  for (const one of carriers) admission.take(one, testNowMs)
-  t.is(words(before), was)
-  t.is(words(between), text)
+  const text = snapshot(between)
+  for (const one of deliveries) admission.take(one, testNowMs)
+  t.is(snapshot(before), was)
+  t.is(snapshot(between), text)
   t.ok(equal(between.network, id))
 })

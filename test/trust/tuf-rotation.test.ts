@@ -15,9 +15,8 @@ import {
   testNowMs
 } from '../tools/people.ts'
 
-// The root and release rotation cases of the TUF conformance suite, `[keys]t:signers` per version;
-// keys left out stay as they were. Key n is person n + 1. Version 1 is signed by everybody it
-// lists.
+// Rotation cases from the TUF conformance suite, written `[keys]threshold:signers` per version.
+// Omitted keys are unchanged. Key n is signer n + 1. Version 1 is signed by all its keys.
 const accepted = [
   '[1]1:1 [2]1:2,1 [2]1:2',
   '[1]1:1,3,4 [2]1:2,1,3,4 [2]1:2,3,4',
@@ -78,12 +77,12 @@ for (const text of releasesRefused) {
   })
 }
 
-test('the suite has fifteen root rotations and ten of roles, each another', (t) => {
+test('there are fifteen distinct root cases and ten role cases', (t) => {
   t.is(new Set([...accepted, ...refused]).size, 15)
   t.is(new Set([...releasesAccepted, ...releasesRefused]).size, 10)
 })
 
-/** Walks one case, a trust per step; the version stood on in the end. */
+/** Applies a case and returns the final trust version. */
 function versionAfter(text: string): number {
   const [first, ...later] = steps(text)
   const network = foundNetwork({
@@ -98,7 +97,7 @@ function versionAfter(text: string): number {
   return believed.trust?.body.version ?? 0
 }
 
-/** A second trust gives role release to the keys of the case; does its release get in? */
+/** Whether a release is admitted after rotating the release role as the case describes. */
 function admitsRelease(text: string): boolean {
   const { keys, threshold, signers } = steps(text)[0]!
   const network = foundNetwork()
@@ -125,7 +124,7 @@ function steps(text: string): readonly Step[] {
   })
 }
 
-/** `0,2,4` or `5-9`, as persons. */
+/** Parses `0,2,4` or `5-9` into signer numbers. */
 function numbers(text: string): readonly number[] {
   return text.split(',').flatMap((part) => {
     const [from = 0, to = from] = part.split('-').map(Number)

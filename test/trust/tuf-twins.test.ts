@@ -30,7 +30,7 @@ import {
   type TrustSpec
 } from '../tools/people.ts'
 
-// Twins of the cases of the TUF conformance suite that are no plain rotation: named for theirs.
+// Equivalents of the TUF conformance cases other than rotation, named after the originals.
 const network = foundNetwork()
 
 function trustOf(version: number, spec: TrustSpec = {}): Trust {
@@ -109,7 +109,7 @@ test('test_targets_fast_forward_recovery: without a raise the numbering goes on'
   t.alike(node.authority.height('stable'), { epoch: 1, seq: 2 ** 32 - 1 }, 'never lowered')
 })
 
-test('test_targets_404: what was reached before a gap stays reached', async (t) => {
+test('test_targets_404: progress before a gap is kept', async (t) => {
   const chain = walkingChain(4)
   const node = await nodeOf(network)
   await node.take(chain[0]!, chain[1]!)
@@ -137,7 +137,7 @@ test('test_cached_role_is_verified_against_current_delegator: permission is reco
   })
 })
 
-test('unlisted delegate: a builder of no trust attests nothing, a listed one may', (t) => {
+test('unlisted delegate: only listed builders have the build role', (t) => {
   const roles = { build: { members: [61, 62], threshold: 2 } }
   const believed = after(network.first, signTrust(network.id, trustOf(2, { roles }), [1, 2]))
   const { body } = believed.trust!
@@ -157,7 +157,7 @@ test('revoked delegate: a builder that the next trust drops is unlisted again', 
   t.absent(hasKey(after(network.first, second, third).trust!.body, 'build', keyOf(61)))
 })
 
-test('unlisted delegate: a certificate of a foreign or unsigned invite seats nobody', (t) => {
+test('unlisted delegate: rejects unauthorized and future-dated memberships', (t) => {
   const believed = after(network.first)
   const good = makeMembership({ network: network.id, slot: 1, node: 1 })
   t.is(verifyMembership(believed, good, testNowMs).tag, 'seat')
@@ -203,7 +203,7 @@ test('revoked delegate: revoke ends a slot, an invite, or all of an enroller', a
   t.is(seats(2).seats().length, 0)
 })
 
-test('test_faketime: no statement moves time but what a current quorum has dated', (t) => {
+test('test_faketime: only a current quorum advances the signed date', (t) => {
   const dated = makeRelease(network.id, { head: headUnder(1, network.id, testNowMs + 9 * DAY) })
   t.is(signedDateMs(after(network.first)), network.trust.issuedMs)
   const short = signRelease(network.id, dated, [1])

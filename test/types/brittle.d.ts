@@ -30,7 +30,7 @@ declare module 'brittle' {
   export function pause(): void
   export function resume(): void
   type TestBody = (t: TestContext) => unknown
-  /** Declared as void: brittle collects tests by itself, nobody awaits them. */
+  /** Declared as void because brittle awaits tests itself. */
   export default function test(name: string, fn: TestBody): void
   export default function test(name: string, options: TestOptions, fn: TestBody): void
 }

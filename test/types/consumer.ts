@@ -3,7 +3,7 @@ import { cpSync, mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import { repoRoot, distPath } from '../tools/paths.ts'
 
-/** A package as npm would install it, its types only, far from the types of this repository. */
+/** Installs the package's type declarations into an isolated consumer project. */
 export function install(folder: string): void {
   const target = join(folder, 'node_modules', 'upswell')
   mkdirSync(join(target, 'dist'), { recursive: true })
@@ -27,7 +27,7 @@ export function install(folder: string): void {
   writeFileSync(join(folder, 'package.json'), JSON.stringify({ type: 'module' }))
 }
 
-/** Compiles `source` there, as its author would. */
+/** Type-checks `source` in the consumer project. */
 export function compile(folder: string, source: string): { exit: number | null; output: string } {
   writeFileSync(join(folder, 'main.ts'), source)
   const tsc = join(repoRoot, 'node_modules', '.bin', 'tsc')
