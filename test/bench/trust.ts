@@ -10,20 +10,19 @@ import { admit } from '../../lib/trust/intake/admit.ts'
 import { foundNetwork, makeRelease, signRelease, testNowMs, wire } from '../tools/people.ts'
 
 /**
- * Admission beside the bare check of the same signatures, in one process and in turns:
+ * Compares statement admission with raw signature verification.
  *
  *   npm run bench:trust
  *
- * 10,000 releases with three signatures of five each go the way a node takes them: bytes that
- * arrive together are one round, of 64 at most, read and admitted one after the other into one
- * belief (the files that a node writes after each round are left out). Sodium alone verifies the
- * same 30,000 signatures. Beside it, without a target: `admit` of one statement at a time.
+ * Admits 10,000 releases, each signed 3 of 5, in batches of 64 as a node does, but without disk
+ * writes. The baseline is sodium verifying the same 30,000 signatures. Unbatched `admit` is also
+ * reported, without a target.
  */
 const count = 10_000
 const rounds = 5
-/** Statements of one round, as the intake bounds it. */
+/** The intake's maximum batch size. */
 const roundMax = 64
-/** Statements per turn: short turns, so that both sides meet the same weather. */
+/** Statements per turn. Short turns expose both sides to the same machine load. */
 const turn = 4 * roundMax
 const target = 1.2
 
@@ -41,7 +40,7 @@ interface Case {
   readonly bytes: Uint8Array
 }
 
-const say = (line: string): void => {
+const print = (line: string): void => {
   process.stdout.write(`${line}\n`)
 }
 
@@ -53,38 +52,38 @@ function makeCases(): readonly Case[] {
   })
 }
 
-function firstBelief(): Believed {
+function initialTrustState(): Believed {
   const verdict = admit(believeNothing(network.id), network.first, testNowMs)
   assert(verdict.tag === 'admitted', 'the first trust is admitted')
   return verdict.believed
 }
 
-function admitThem(before: Believed, cases: readonly Case[]): Believed {
+function admitBatched(before: Believed, cases: readonly Case[]): Believed {
   let believed = before
   for (let at = 0; at < cases.length; at += roundMax) {
     const parts = { inUse: [], parked: new Parked(), wants: new Wants(), nowMs: testNowMs }
     const round = new Round({ start: believed, ...parts })
     for (const { bytes } of cases.slice(at, at + roundMax)) {
       const { tag } = round.take({ bytes, from: 'bench' })
-      assert(tag === 'admitted', 'each of them has its quorum')
+      assert(tag === 'admitted', 'every release has a quorum')
     }
     believed = round.believed()
   }
   return believed
 }
 
-/** One at a time, each with a belief of its own behind it. */
+/** Admits statements one by one, creating a new trust state each time. */
 function admitSingly(before: Believed, cases: readonly Case[]): Believed {
   let believed = before
   for (const { bytes } of cases) {
     const verdict = admit(believed, decodeStatement(bytes), testNowMs)
-    assert(verdict.tag === 'admitted', 'each of them has its quorum')
+    assert(verdict.tag === 'admitted', 'every release has a quorum')
     believed = verdict.believed
   }
   return believed
 }
 
-function verifyThem(cases: readonly Case[]): void {
+function verifySignatures(cases: readonly Case[]): void {
   for (const { statement } of cases) {
     for (const { bytes } of statement.entries) {
       const [key, signature] = [bytes.subarray(0, 32), bytes.subarray(32, 96)]
@@ -111,43 +110,43 @@ interface Times {
 
 function runRound(cases: readonly Case[]): Times {
   let [rawMs, admitMs] = [0, 0]
-  let believed = firstBelief()
+  let believed = initialTrustState()
   for (let at = 0; at < cases.length; at += turn) {
-    const some = cases.slice(at, at + turn)
+    const subset = cases.slice(at, at + turn)
     const admitting = (): void => {
-      believed = admitThem(believed, some)
+      believed = admitBatched(believed, subset)
     }
-    // Each goes first every other time.
+    // Alternate which side runs first.
     if ((at / turn) % 2 === 0) admitMs += timed(admitting)
-    rawMs += timed(() => verifyThem(some))
+    rawMs += timed(() => verifySignatures(subset))
     if ((at / turn) % 2 === 1) admitMs += timed(admitting)
   }
   return { rawMs, admitMs }
 }
 
-say(`making ${count.toLocaleString('en')} releases, signed 3 of 5 ...`)
+print(`making ${count.toLocaleString('en')} releases, signed 3 of 5 ...`)
 const cases = makeCases()
 runRound(cases.slice(0, 1_000))
-const done: Times[] = []
-say('round   sodium alone      admission   ratio')
+const results: Times[] = []
+print('round   sodium alone      admission   ratio')
 for (let i = 0; i < rounds; i++) {
   const round = runRound(cases)
-  done.push(round)
+  results.push(round)
   const { rawMs, admitMs } = round
   const columns = [`${rawMs.toFixed(0)} ms`.padStart(13), `${admitMs.toFixed(0)} ms`.padStart(13)]
-  say(`${i + 1}    ${columns.join('  ')}   ${(admitMs / rawMs).toFixed(3)}`)
+  print(`${i + 1}    ${columns.join('  ')}   ${(admitMs / rawMs).toFixed(3)}`)
 }
-const ratio = median(done.map(({ rawMs, admitMs }) => admitMs / rawMs))
+const ratio = median(results.map(({ rawMs, admitMs }) => admitMs / rawMs))
 const perStatement = (pick: (times: Times) => number): string =>
-  `${((median(done.map(pick)) / count) * 1_000).toFixed(0)} us`
-say(
+  `${((median(results.map(pick)) / count) * 1_000).toFixed(0)} us`
+print(
   `per statement: sodium ${perStatement(({ rawMs }) => rawMs)}, ` +
     `admission ${perStatement(({ admitMs }) => admitMs)}`
 )
-const some = cases.slice(0, 1_000)
-const singleMs = timed(() => void admitSingly(firstBelief(), some))
-const someMs = timed(() => verifyThem(some))
-say(`one at a time, 1,000 of them: ratio ${(singleMs / someMs).toFixed(3)} (no target)`)
+const subset = cases.slice(0, 1_000)
+const singleMs = timed(() => void admitSingly(initialTrustState(), subset))
+const subsetMs = timed(() => verifySignatures(subset))
+print(`one at a time, 1,000 of them: ratio ${(singleMs / subsetMs).toFixed(3)} (no target)`)
 const isMet = ratio <= target
-say(`median ratio ${ratio.toFixed(3)}, target at most ${target}: ${isMet ? 'met' : 'not met'}`)
+print(`median ratio ${ratio.toFixed(3)}, target at most ${target}: ${isMet ? 'met' : 'not met'}`)
 process.exitCode = isMet ? 0 : 1

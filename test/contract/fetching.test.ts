@@ -1,3 +1,4 @@
+/** Pins the undocumented hypercore behaviour that fetching and serving static cores rely on. */
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
@@ -8,7 +9,6 @@ import { CoreHasher } from '../../lib/artifact/corekey.ts'
 import { Requests } from '../../lib/feed/peers/requests.ts'
 import { until } from '../feed/stores.ts'
 
-/** What fetching and serving of static cores rely on beyond what hypercore promises. */
 const blocks = Array.from({ length: 24 }, (_, i) => Buffer.alloc(4 * KIB, i + 1))
 
 function manifestOf(all: readonly Bytes[]) {
@@ -25,7 +25,7 @@ async function open(t: TestContext, folder: string): Promise<Corestore> {
   return store
 }
 
-async function whole(store: Corestore): Promise<Hypercore> {
+async function createFullCore(store: Corestore): Promise<Hypercore> {
   const core = store.get({ manifest: manifestOf(blocks) })
   await core.ready()
   await core.append(blocks, { signature: Buffer.alloc(0) })
@@ -40,99 +40,99 @@ interface Piped {
 }
 
 function pipe(t: TestContext, a: Corestore, b: Corestore): Piped {
-  const one = Hypercore.createProtocolStream(true) as Piped
-  const two = Hypercore.createProtocolStream(false) as Piped
-  for (const stream of [one, two]) {
+  const first = Hypercore.createProtocolStream(true) as Piped
+  const second = Hypercore.createProtocolStream(false) as Piped
+  for (const stream of [first, second]) {
     stream.on('error', noop)
     stream.noiseStream.on('error', noop)
     t.teardown(() => stream.destroy(), { order: 1 })
   }
-  one.pipe(two).pipe(one)
-  a.replicate(one)
-  b.replicate(two)
-  return two
+  first.pipe(second).pipe(first)
+  a.replicate(first)
+  b.replicate(second)
+  return second
 }
 
 function noop(): void {}
 
-async function quiet(store: Corestore, key: Bytes, streams: readonly object[]) {
+async function openInactive(store: Corestore, key: Bytes, streams: readonly object[]) {
   const core = store.session({ active: false }).get({ key })
   await core.ready()
   for (const stream of streams) core.replicate(stream)
   return core
 }
 
-test('single blocks are asked for beside the scheduler, and seen as they come', async (t) => {
-  const top = await t.tmp()
-  const stores = await Promise.all(['a', 'b', 'n'].map((name) => open(t, `${top}/${name}`)))
+test('blocks can be requested and observed outside the hypercore scheduler', async (t) => {
+  const root = await t.tmp()
+  const stores = await Promise.all(['a', 'b', 'n'].map((name) => open(t, `${root}/${name}`)))
   const [a, b, n] = stores as [Corestore, Corestore, Corestore]
-  const { key } = await whole(a)
-  await whole(b)
+  const { key } = await createFullCore(a)
+  await createFullCore(b)
   const core = n.get({ key })
   await core.ready()
   const { replicator } = core.core
-  const came = new Map<number, HypercorePeer>()
+  const received = new Map<number, HypercorePeer>()
   const free = new Set<HypercorePeer>()
   const stored: number[] = []
   const requests = new Requests(replicator, {
     free: (peer) => free.add(peer),
     came: (index, block, from) => {
       t.is(block[0], index + 1)
-      came.set(index, from)
+      received.set(index, from)
     },
     stored: (run) => stored.push(run.start)
   })
   pipe(t, a, n)
   pipe(t, b, n)
   await until(() => core.length === blocks.length && core.peers.length === 2)
-  const [one, two] = core.peers
-  if (one === undefined || two === undefined) return t.fail('there are two peers')
-  await until(() => [one, two].every((peer) => peer.remoteContiguousLength === blocks.length))
-  t.is(came.size, 0, 'by itself nothing is asked for')
-  t.ok(free.has(one) && free.has(two))
-  t.ok(requests.ask(one, 3, core.length))
+  const [first, second] = core.peers
+  if (first === undefined || second === undefined) return t.fail('expected two peers')
+  await until(() => [first, second].every((peer) => peer.remoteContiguousLength === blocks.length))
+  t.is(received.size, 0, 'nothing is requested automatically')
+  t.ok(free.has(first) && free.has(second))
+  t.ok(requests.ask(first, 3, core.length))
   t.is(requests.count(3), 1)
-  t.absent(requests.ask(two, 3, core.length), 'one is asked for it')
-  t.ok(requests.ask(one, 5, core.length))
-  t.ok(requests.move(5, two))
+  t.absent(requests.ask(second, 3, core.length), 'already requested from another peer')
+  t.ok(requests.ask(first, 5, core.length))
+  t.ok(requests.move(5, second))
   t.is(requests.count(5), 1)
-  t.is(one.inflight, 1)
-  t.absent(requests.move(9, two), 'nobody was asked')
-  await until(() => came.size === 2)
-  t.is(came.get(3), one)
+  t.is(first.inflight, 1)
+  t.absent(requests.move(9, second), 'no request to move')
+  await until(() => received.size === 2)
+  t.is(received.get(3), first)
   t.alike(
     stored.toSorted((x, y) => x - y),
     [3, 5]
   )
-  const other = await open(t, `${top}/o`)
-  const there = other.get({ key })
-  await there.ready()
+  const other = await open(t, `${root}/o`)
+  const remote = other.get({ key })
+  await remote.ready()
   pipe(t, n, other)
-  await until(() => there.peers.length === 1 && there.length === blocks.length)
-  t.ok(requests.ask(one, 8, core.length))
-  t.ok(requests.askToo(8, two))
+  await until(() => remote.peers.length === 1 && remote.length === blocks.length)
+  t.ok(requests.ask(first, 8, core.length))
+  t.ok(requests.askToo(8, second))
   t.is(requests.count(8), 2)
-  await until(() => came.size === 3)
+  await until(() => received.size === 3)
   t.is(requests.count(8), 0, 'one answer is enough')
-  t.absent(there.peers[0]?.remoteBitfield.get(8), 'not shown yet')
+  t.absent(remote.peers[0]?.remoteBitfield.get(8), 'not advertised yet')
   requests.show([{ start: 8, length: 1 }])
-  await until(() => there.peers[0]?.remoteBitfield.get(8) === true)
+  await until(() => remote.peers[0]?.remoteBitfield.get(8) === true)
   t.ok(requests.isHeld(3))
   t.absent(requests.isHeld(4))
-  t.absent(requests.ask(one, 3, core.length), 'it is here')
+  t.absent(requests.ask(first, 3, core.length), 'already stored')
   requests.close()
-  t.ok(await core.get(7, { timeout: 60_000 }), 'and hypercore goes on without us')
-  t.is(came.size, 3)
+  t.ok(await core.get(7, { timeout: 60_000 }), 'normal downloads still work')
+  t.is(received.size, 3)
 })
 
-test('what a peer shows and does can be read of it, and its channel closed for good', async (t) => {
-  const top = await t.tmp()
-  const [full, asker] = await Promise.all([open(t, `${top}/f`), open(t, `${top}/a`)])
-  const { key } = await whole(full)
-  const core = await quiet(asker, key, [pipe(t, full, asker)])
+test('peer state is readable and a channel can be closed permanently', async (t) => {
+  const root = await t.tmp()
+  const [full, client] = await Promise.all([open(t, `${root}/f`), open(t, `${root}/a`)])
+  const { key } = await createFullCore(full)
+  const core = await openInactive(client, key, [pipe(t, full, client)])
   t.ok(await core.get(3, { timeout: 60_000 }))
   const [peer] = core.peers
-  if (peer === undefined) return t.fail('there is a peer')
+  if (peer === undefined) return t.fail('expected a peer')
   await until(() => peer.remoteContiguousLength === blocks.length)
   t.is(peer.paused, false)
   t.is(peer.removed, false)
@@ -148,28 +148,28 @@ test('what a peer shows and does can be read of it, and its channel closed for g
   await t.exception(core.get(4, { timeout: 300 }), /REQUEST_TIMEOUT/)
 })
 
-test('a sparse peer shows block by block what it has', async (t) => {
-  const top = await t.tmp()
-  const stores = await Promise.all(['f', 's', 'a'].map((name) => open(t, `${top}/${name}`)))
-  const [full, sparse, asker] = stores as [Corestore, Corestore, Corestore]
-  const { key } = await whole(full)
-  const some = await quiet(sparse, key, [pipe(t, full, sparse)])
+test('a sparse peer advertises individual blocks', async (t) => {
+  const root = await t.tmp()
+  const stores = await Promise.all(['f', 's', 'a'].map((name) => open(t, `${root}/${name}`)))
+  const [full, sparse, client] = stores as [Corestore, Corestore, Corestore]
+  const { key } = await createFullCore(full)
+  const some = await openInactive(sparse, key, [pipe(t, full, sparse)])
   for (const index of [3, 7]) await some.get(index, { timeout: 60_000 })
-  const core = await quiet(asker, key, [pipe(t, sparse, asker)])
+  const core = await openInactive(client, key, [pipe(t, sparse, client)])
   const range = core.download({ blocks: [3, 5] })
   await until(async () => await core.has(3))
   const [peer] = core.peers
-  if (peer === undefined) return t.fail('there is a peer')
+  if (peer === undefined) return t.fail('expected a peer')
   t.is(peer.remoteContiguousLength, 0)
   t.ok(peer.remoteBitfield.get(3))
   t.absent(peer.remoteBitfield.get(5))
   range.destroy()
 })
 
-test('a block that fails its proof is an event with its peer; to drop it is ours', async (t) => {
-  const top = await t.tmp()
-  const [liar, asker] = await Promise.all([open(t, `${top}/l`), open(t, `${top}/a`)])
-  const own = await whole(liar)
+test('an invalid block emits verification-error without dropping the peer', async (t) => {
+  const root = await t.tmp()
+  const [liar, client] = await Promise.all([open(t, `${root}/l`), open(t, `${root}/a`)])
+  const own = await createFullCore(liar)
   const { storage } = own.core as unknown as Tampered
   const read = storage.read.bind(storage)
   storage.read = (...args) => {
@@ -178,30 +178,30 @@ test('a block that fails its proof is an event with its peer; to drop it is ours
     batch.getBlock = async (index) => Buffer.from(await getBlock(index)).fill(0)
     return batch
   }
-  const core = await quiet(asker, own.key, [])
-  const told: { readonly block: number | undefined; readonly from: HypercorePeer }[] = []
+  const core = await openInactive(client, own.key, [])
+  const errors: { readonly block: number | undefined; readonly from: HypercorePeer }[] = []
   core.on('verification-error', (_error, request, _data, from) => {
-    told.push({ block: request?.block?.index, from })
+    errors.push({ block: request?.block?.index, from })
   })
-  core.replicate(pipe(t, liar, asker))
+  core.replicate(pipe(t, liar, client))
   await t.exception(core.get(4, { timeout: 500 }), /REQUEST_TIMEOUT/)
-  t.is(told[0]?.block, 4)
-  t.is(told[0]?.from, core.peers[0], 'it stays, and is paused for a moment only')
+  t.is(errors[0]?.block, 4)
+  t.is(errors[0]?.from, core.peers[0], 'the peer stays connected')
 })
 
 interface Tampered {
   readonly storage: { read(...args: unknown[]): { getBlock(index: number): Promise<Bytes> } }
 }
 
-test('each core is shown as it comes into memory, and each request for it can wait', async (t) => {
-  const top = await t.tmp()
-  const [full, asker] = await Promise.all([open(t, `${top}/f`), open(t, `${top}/a`)])
-  const { key } = await whole(full)
+test('cores can be watched as they load, and requests can be deferred', async (t) => {
+  const root = await t.tmp()
+  const [full, client] = await Promise.all([open(t, `${root}/f`), open(t, `${root}/a`)])
+  const { key } = await createFullCore(full)
   await full.close()
-  const again = await open(t, `${top}/f`)
+  const again = await open(t, `${root}/f`)
   const seen: InnerCore[] = []
   const sent: number[] = []
-  const asked: (number | null)[] = []
+  const requested: (number | null)[] = []
   const cancelled: number[] = []
   const oncancel: HypercorePeer['oncancel'] = ({ request }) => void cancelled.push(request)
   /* oxlint-disable no-underscore-dangle -- hypercore's own names */
@@ -212,8 +212,8 @@ test('each core is shown as it comes into memory, and each request for it can wa
     replicator._addPeer = (peer) => {
       const serve = peer.onrequest.bind(peer)
       const onrequest: HypercorePeer['onrequest'] = async (message) => {
-        asked.push(message.block?.index ?? null)
-        // Block 9 waits for ever, the others go on later.
+        requested.push(message.block?.index ?? null)
+        // Never answer block 9; answer the others on a later tick.
         if (message.block?.index !== 9) setImmediate(() => void serve(message))
         return await Promise.resolve()
       }
@@ -227,21 +227,21 @@ test('each core is shown as it comes into memory, and each request for it can wa
     }
   })
   /* oxlint-enable no-underscore-dangle */
-  const core = await quiet(asker, key, [pipe(t, again, asker)])
+  const core = await openInactive(client, key, [pipe(t, again, client)])
   t.ok(await core.get(2, { timeout: 60_000 }))
   t.is(seen.length, 1)
   t.alike(sent, [4 * KIB])
-  t.ok(asked.includes(2))
+  t.ok(requested.includes(2))
   t.ok(seen[0]?.header?.manifest?.prologue !== undefined, 'static')
   await t.exception(core.get(9, { timeout: 400 }), /REQUEST_TIMEOUT/)
   await until(() => cancelled.length === 1)
 })
 
-test('stored cores can be listed and opened by their discovery key, quietly', async (t) => {
+test('stored cores can be listed and opened inactive by discovery key', async (t) => {
   const store = await open(t, await t.tmp())
-  const made = await whole(store)
-  t.is(made.core.replicator.activeSessions, 1)
-  await made.close()
+  const created = await createFullCore(store)
+  t.is(created.core.replicator.activeSessions, 1)
+  await created.close()
   const found: string[] = []
   for await (const discoveryKey of store.list()) {
     found.push(toHex(discoveryKey))
@@ -251,5 +251,5 @@ test('stored cores can be listed and opened by their discovery key, quietly', as
     t.is(core.core.replicator.activeSessions, 0)
     await core.close()
   }
-  t.alike(found, [toHex(Hypercore.discoveryKey(made.key))])
+  t.alike(found, [toHex(Hypercore.discoveryKey(created.key))])
 })

@@ -1,3 +1,4 @@
+/** Pins the hypercore fork behaviour that the feed reader relies on. */
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
@@ -5,7 +6,6 @@ import { fromText } from '../../lib/base/bytes.ts'
 import { MIB } from '../../lib/base/units.ts'
 import { signer, until } from '../feed/stores.ts'
 
-/** How feeds fork in hypercore, as far as our reader relies on it. */
 interface PipedStream {
   pipe(other: PipedStream): PipedStream
   destroy(): void
@@ -25,25 +25,25 @@ async function open(t: TestContext, folder: string): Promise<Corestore> {
 }
 
 function pipe(t: TestContext, a: Corestore, b: Corestore): void {
-  const one = Hypercore.createProtocolStream(true) as PipedStream
-  const two = Hypercore.createProtocolStream(false) as PipedStream
-  for (const stream of [one, two]) {
+  const initiator = Hypercore.createProtocolStream(true) as PipedStream
+  const responder = Hypercore.createProtocolStream(false) as PipedStream
+  for (const stream of [initiator, responder]) {
     stream.on('error', noop)
     stream.noiseStream.on('error', noop)
     t.teardown(() => stream.destroy(), { order: 1 })
   }
-  one.pipe(two).pipe(one)
-  a.replicate(one)
-  b.replicate(two)
+  initiator.pipe(responder).pipe(initiator)
+  a.replicate(initiator)
+  b.replicate(responder)
 }
 
 function noop(): void {}
 
-/** Two writers of one key, and a reader that follows the first. */
-async function world(t: TestContext): Promise<{ a: Hypercore; b: Hypercore; stores: Corestore[] }> {
-  const top = await t.tmp()
+/** Opens two writers with the same key and a third store for the reader. */
+async function setup(t: TestContext): Promise<{ a: Hypercore; b: Hypercore; stores: Corestore[] }> {
+  const root = await t.tmp()
   const stores = await Promise.all(
-    ['a', 'b', 'r'].map(async (name) => await open(t, `${top}/${name}`))
+    ['a', 'b', 'r'].map(async (name) => await open(t, `${root}/${name}`))
   )
   const [a, b] = stores.slice(0, 2).map((store) => store.get({ manifest, keyPair }))
   await a!.ready()
@@ -52,7 +52,7 @@ async function world(t: TestContext): Promise<{ a: Hypercore; b: Hypercore; stor
 }
 
 test('a reader ignores a truncated feed and sees its fork number', async (t) => {
-  const { a, stores } = await world(t)
+  const { a, stores } = await setup(t)
   const [owner, , readers] = stores
   await a.append([fromText('one'), fromText('two')])
   const reader = readers!.get({ key: a.key, allowFork: false })
@@ -65,8 +65,8 @@ test('a reader ignores a truncated feed and sees its fork number', async (t) => 
   t.is(reader.fork, 0)
 })
 
-test('two branches of unlike length are a conflict: blocks stay readable', async (t) => {
-  const { a, b, stores } = await world(t)
+test('branches of different length emit a conflict, and blocks stay readable', async (t) => {
+  const { a, b, stores } = await setup(t)
   const [first, second, readers] = stores
   await a.append([fromText('one'), fromText('two'), fromText('three')])
   await b.append([fromText('one'), fromText('evil')])
@@ -85,8 +85,8 @@ test('two branches of unlike length are a conflict: blocks stay readable', async
   t.ok(await again.get(2, { wait: false }))
 })
 
-test('two branches of one length are no event: nothing of ours may wait for one', async (t) => {
-  const { a, b, stores } = await world(t)
+test('branches of equal length emit no conflict', async (t) => {
+  const { a, b, stores } = await setup(t)
   const [first, second, readers] = stores
   await a.append([fromText('one'), fromText('two')])
   await b.append([fromText('one'), fromText('evil')])

@@ -1,10 +1,10 @@
+/** Pins the undocumented hyperdht and protomux behaviour that gossip relies on. */
 import HyperDHT from 'hyperdht'
 import Protomux from 'protomux'
 import test from 'brittle'
 import { alloc, equal, type Bytes } from '../../lib/base/bytes.ts'
 import { until } from '../net/world.ts'
 
-/** What gossip relies on in hyperdht and protomux without their promise. */
 interface Stream {
   readonly handshakeHash: Bytes
   readonly isInitiator: boolean
@@ -24,7 +24,7 @@ test('a dial to a known address needs no other DHT node; both ends share a hash'
   })
   await listener.listen()
   t.teardown(async () => {
-    for (const one of [stream, ...accepted]) one.destroy()
+    for (const connection of [stream, ...accepted]) connection.destroy()
     await listener.close()
     await client.destroy({ force: true })
     await server.destroy({ force: true })
@@ -40,10 +40,10 @@ test('a dial to a known address needs no other DHT node; both ends share a hash'
   const mux = Protomux.from(stream)
   // oxlint-disable-next-line no-underscore-dangle -- this is what the flood guard reads
   t.is(mux._remoteBacklog, 0, 'the backlog can be read')
-  const ends = { handshake: encoding, onopen: noop, onclose: noop, ondrain: noop }
-  const channel = mux.createChannel({ protocol: 'x', id: alloc(32), ...ends })
+  const handlers = { handshake: encoding, onopen: noop, onclose: noop, ondrain: noop }
+  const channel = mux.createChannel({ protocol: 'x', id: alloc(32), ...handlers })
   channel?.open(alloc(0))
-  t.is(mux.createChannel({ protocol: 'x', id: alloc(32), ...ends }), null, 'no second channel')
+  t.is(mux.createChannel({ protocol: 'x', id: alloc(32), ...handlers }), null, 'no second channel')
   t.is(Protomux.from(stream), mux, 'one multiplexer per stream')
 })
 
@@ -58,5 +58,5 @@ interface Listening {
 const encoding = { preencode: noop, encode: noop, decode: () => alloc(0) }
 
 function noop(): void {
-  // Nothing is sent, nothing is awaited.
+  // Intentionally empty.
 }

@@ -1,5 +1,5 @@
-// What mirrors rely on in hypercore beyond its promise: a block can be handed to a core with a
-// proof made elsewhere, is stored as if a peer had sent it, and what is not of the core is refused.
+// Pins undocumented hypercore behaviour that mirrors rely on: a core stores a block with an
+// externally built proof as if a peer had sent it, and rejects invalid proofs.
 import test, { type TestContext } from 'brittle'
 import { join } from 'node:path'
 import Corestore from 'corestore'
@@ -26,7 +26,7 @@ function treeOf(blocks: readonly Bytes[]): CoreTree {
   return new CoreTree(hasher.core(), encodeCoreTable(entries))
 }
 
-test('a block with its proof is stored in an empty core, whatever the shape', async (t) => {
+test('an empty core accepts proven blocks for any tree shape', async (t) => {
   const store = await open(t)
   for (const count of [1, 2, 3, 5, 8, 13]) {
     const blocks = Array.from({ length: count }, (_, i) => noise(50 + i, count * 100 + i))
@@ -47,7 +47,7 @@ test('a block with its proof is stored in an empty core, whatever the shape', as
   }
 })
 
-test('what is not of the core is refused, and changes nothing', async (t) => {
+test('invalid proofs are rejected and leave the core unchanged', async (t) => {
   const store = await open(t)
   const blocks = [noise(60, 1), noise(61, 2), noise(62, 3)]
   const [tree, other] = [treeOf(blocks), treeOf(blocks.toReversed())]
@@ -59,5 +59,5 @@ test('what is not of the core is refused, and changes nothing', async (t) => {
   const wrong = noise(60, 9)
   await t.exception(async () => await core.core.verify(tree.proof(0, wrong)), 'another block')
   t.absent(await core.has(0))
-  t.ok(await core.core.verify(tree.proof(0, blocks[0] ?? wrong)), 'the right one is still taken')
+  t.ok(await core.core.verify(tree.proof(0, blocks[0] ?? wrong)), 'the valid block is still accepted')
 })

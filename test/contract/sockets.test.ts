@@ -1,8 +1,8 @@
+/** Pins the undocumented Node socket behaviour that data connections rely on. */
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import test from 'brittle'
 import { until } from '../net/world.ts'
 
-/** What data connections rely on in Node's sockets without its promise. */
 interface Handle {
   readonly reading: boolean
   readStart(): number
@@ -23,21 +23,21 @@ test('the handle of a socket stops and starts reading at once', async (t) => {
     [dialled, accepted[0]!],
     [accepted[0]!, dialled]
   ] as const) {
-    let came = ''
-    socket.on('data', (bytes) => (came += bytes.toString()))
+    let received = ''
+    socket.on('data', (bytes) => (received += bytes.toString()))
     other.write('a')
-    await until('it came', () => came === 'a')
-    // oxlint-disable-next-line no-underscore-dangle -- this is what reading in turns uses
+    await until('first byte', () => received === 'a')
+    // oxlint-disable-next-line no-underscore-dangle -- ReadCoalescer uses this handle
     const handle = (socket as unknown as { readonly _handle: Handle })._handle
     t.is(handle.reading, true)
     t.is(handle.readStop(), 0)
     other.write('b')
-    // The other way still goes; what it brings back was sent after the b.
+    // Writing still works. Once "c" arrives, the earlier "b" has been delivered too.
     const echo = new Promise<void>((resolve) => other.once('data', () => resolve()))
     socket.write('c')
     await echo
-    t.is(came, 'a', 'what was sent waits')
+    t.is(received, 'a', 'nothing is read while stopped')
     t.is(handle.readStart(), 0)
-    await until('it is read', () => came === 'ab')
+    await until('second byte', () => received === 'ab')
   }
 })

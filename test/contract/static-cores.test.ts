@@ -1,3 +1,6 @@
+/**
+ * Pins undocumented static-core behaviour of hypercore and corestore. Run when upgrading either.
+ */
 import test, { type TestContext } from 'brittle'
 import Corestore from 'corestore'
 import Hypercore from 'hypercore'
@@ -10,7 +13,7 @@ import { KIB, MIB } from '../../lib/base/units.ts'
 import { Cores } from '../../lib/feed/cores.ts'
 import { signer } from '../feed/stores.ts'
 
-/** What we rely on in hypercore and corestore beyond their promise; run at every change of them. */
+/** Block count, tree hash and core key. */
 const vectors: readonly (readonly [number, string, string])[] = [
   [
     1,
@@ -51,7 +54,7 @@ function manifestOf(blocks: readonly Bytes[]): object {
   return { version: 1, quorum: 0, signers: [], prologue }
 }
 
-/** hypercore takes only Node's buffers as blocks, which is what we hand it everywhere. */
+/** Hypercore accepts only Buffers as blocks. */
 function buffers(blocks: readonly Bytes[]): Bytes[] {
   return blocks.map((block) => Buffer.from(block))
 }
@@ -70,7 +73,7 @@ async function atOnce(store: Corestore, blocks: readonly Bytes[], as = blocks): 
   return core
 }
 
-/** A source is used once: the number of the next one. */
+/** Signer number for the next source core; each source can be used only once. */
 let source = 77
 
 async function inBatches(store: Corestore, blocks: readonly Bytes[]): Promise<Hypercore> {
@@ -82,24 +85,24 @@ async function inBatches(store: Corestore, blocks: readonly Bytes[]): Promise<Hy
   })
   await core.ready()
   for (const block of buffers(blocks)) await core.append(block)
-  const made = await store.staticify(core)
+  const built = await store.staticify(core)
   await core.close()
-  return made
+  return built
 }
 
 function pipe(t: TestContext, a: Corestore, b: Corestore): { destroy(): void } {
-  const one = Hypercore.createProtocolStream(true) as PipedStream
-  const two = Hypercore.createProtocolStream(false) as PipedStream
-  for (const stream of [one, two]) {
+  const initiator = Hypercore.createProtocolStream(true) as PipedStream
+  const responder = Hypercore.createProtocolStream(false) as PipedStream
+  for (const stream of [initiator, responder]) {
     stream.on('error', noop)
     stream.noiseStream.on('error', noop)
   }
-  one.pipe(two).pipe(one)
-  a.replicate(one)
-  b.replicate(two)
+  initiator.pipe(responder).pipe(initiator)
+  a.replicate(initiator)
+  b.replicate(responder)
   const destroy = (): void => {
-    one.destroy()
-    two.destroy()
+    initiator.destroy()
+    responder.destroy()
   }
   t.teardown(destroy, { order: 1 })
   return { destroy }
@@ -125,7 +128,7 @@ test('one hypercore is installed, and it is the version these tests passed on', 
   )
 })
 
-test('the key from blocks alone has the committed vectors and is what hypercore says', (t) => {
+test('CoreHasher keys match the test vectors and hypercore', (t) => {
   for (const [count, treeHash, key] of vectors) {
     const blocks = vectorBlocks(count)
     const hasher = hashed(blocks)
@@ -135,14 +138,14 @@ test('the key from blocks alone has the committed vectors and is what hypercore 
   }
 })
 
-test('both recipes give that key and a whole core, also after a restart', async (t) => {
-  const top = await t.tmp()
+test('both build methods produce a complete core that survives a restart', async (t) => {
+  const root = await t.tmp()
   for (const [count, , key] of vectors.slice(0, 3)) {
     const blocks = vectorBlocks(count)
-    for (const recipe of [atOnce, inBatches]) {
-      const folder = `${top}/${recipe.name}${count}`
+    for (const build of [atOnce, inBatches]) {
+      const folder = `${root}/${build.name}${count}`
       const store = await open(t, folder)
-      const core = await recipe(store, blocks)
+      const core = await build(store, blocks)
       t.is(toHex(core.key), key)
       t.ok(await core.has(0, count))
       t.is(toHex(await core.treeHash()), toHex(hashed(blocks).treeHash()))
@@ -152,7 +155,7 @@ test('both recipes give that key and a whole core, also after a restart', async 
   }
 })
 
-test('a static core takes all its blocks at once or none, and no others', async (t) => {
+test('a static core accepts only its exact blocks in one append', async (t) => {
   const blocks = vectorBlocks(5)
   const store = await open(t, await t.tmp())
   const wrong = blocks.map((block) => new Uint8Array(block.byteLength).fill(9))
@@ -166,52 +169,52 @@ test('a static core takes all its blocks at once or none, and no others', async 
   t.is(core.length, 5)
 })
 
-test('the source of a static core shares its record: opened again it is refused', async (t) => {
-  const top = await t.tmp()
-  const store = await open(t, top)
+test('reopening the source of a static core fails with STORAGE_CONFLICT', async (t) => {
+  const root = await t.tmp()
+  const store = await open(t, root)
   const sourceKey = signer(source).key
-  const made = await inBatches(store, vectorBlocks(5))
-  await made.close()
+  const built = await inBatches(store, vectorBlocks(5))
+  await built.close()
   await store.close()
   const script = `
     import Corestore from 'corestore'
-    const store = new Corestore(${JSON.stringify(top)})
+    const store = new Corestore(${JSON.stringify(root)})
     const publicKey = Buffer.from('${toHex(sourceKey)}', 'hex')
     const core = store.get({ manifest: { version: 1, signers: [{ publicKey }] } })
     await core.ready()`
-  // In a process of its own: a store with a core that did not open cannot be closed in order.
+  // Use a child process: a store cannot close cleanly after a core fails to open.
   const args = ['--input-type=module', '-e', script]
   await t.exception(promisify(execFile)(process.execPath, args), /STORAGE_CONFLICT/)
 })
 
-test('over a sparse copy neither recipe works; once deleted both do', async (t) => {
-  const top = await t.tmp()
+test('a sparse copy must be erased before a core can be built', async (t) => {
+  const root = await t.tmp()
   const blocks = vectorBlocks(800).slice(0, 20)
-  const full = await open(t, `${top}/full`)
+  const full = await open(t, `${root}/full`)
   const whole = await atOnce(full, blocks)
-  for (const recipe of [atOnce, inBatches]) {
-    const store = await open(t, `${top}/${recipe.name}`)
-    const beside = await atOnce(store, vectorBlocks(3))
+  for (const build of [atOnce, inBatches]) {
+    const store = await open(t, `${root}/${build.name}`)
+    const unrelated = await atOnce(store, vectorBlocks(3))
     const wire = pipe(t, full, store)
     const sparse = store.get({ key: whole.key })
     await sparse.get(7, { timeout: 60_000 })
     t.absent(await sparse.has(0, 20))
     wire.destroy()
-    if (recipe === atOnce) await t.exception(atOnce(store, blocks), /INVALID_SIGNATURE/)
+    if (build === atOnce) await t.exception(atOnce(store, blocks), /INVALID_SIGNATURE/)
     else t.absent(await (await inBatches(store, blocks)).has(0, 20), 'silently sparse')
     await store.close()
 
-    const again = await open(t, `${top}/${recipe.name}`)
+    const again = await open(t, `${root}/${build.name}`)
     const cores = new Cores(again)
     const live = pipe(t, full, again)
     await cores.erase(whole.key)
     t.absent(await cores.isStored(whole.key))
-    const made = await recipe(again, blocks)
-    t.is(toHex(made.key), toHex(whole.key))
-    t.ok(await made.has(0, 20))
-    t.ok(await cores.isWhole(beside.key, 3), 'the core beside it is untouched')
+    const built = await build(again, blocks)
+    t.is(toHex(built.key), toHex(whole.key))
+    t.ok(await built.has(0, 20))
+    t.ok(await cores.isWhole(unrelated.key, 3), 'the core beside it is untouched')
     live.destroy()
-    const third = await open(t, `${top}/third-${recipe.name}`)
+    const third = await open(t, `${root}/third-${build.name}`)
     pipe(t, again, third)
     const copy = third.get({ key: whole.key })
     for (let i = 0; i < 20; i += 1) t.ok(await copy.get(i, { timeout: 60_000 }))
@@ -219,12 +222,12 @@ test('over a sparse copy neither recipe works; once deleted both do', async (t) 
 })
 
 test('a store serves without a session, a missing block waits for a peer', async (t) => {
-  const top = await t.tmp()
+  const root = await t.tmp()
   const blocks = vectorBlocks(800).slice(0, 20)
-  const [full, sparse, asker] = await Promise.all([
-    open(t, `${top}/full`),
-    open(t, `${top}/sparse`),
-    open(t, `${top}/asker`)
+  const [full, sparse, client] = await Promise.all([
+    open(t, `${root}/full`),
+    open(t, `${root}/sparse`),
+    open(t, `${root}/asker`)
   ])
   const whole = await atOnce(full, blocks)
   const first = pipe(t, full, sparse)
@@ -233,36 +236,36 @@ test('a store serves without a session, a missing block waits for a peer', async
   first.destroy()
   await some.close()
   await whole.close()
-  pipe(t, sparse, asker)
-  const core = asker.get({ key: whole.key })
+  pipe(t, sparse, client)
+  const core = client.get({ key: whole.key })
   t.ok(await core.get(3, { timeout: 60_000 }), 'opened from disk because a peer asked')
   await t.exception(core.get(4, { timeout: 300 }), /REQUEST_TIMEOUT/)
   const pending = core.get(4, { timeout: 60_000 })
-  pipe(t, full, asker)
+  pipe(t, full, client)
   t.ok(await pending)
 })
 
-test('a quiet session has a channel on the connections it is given only', async (t) => {
-  const top = await t.tmp()
+test('an inactive session replicates only on the given streams', async (t) => {
+  const root = await t.tmp()
   const blocks = vectorBlocks(5)
-  const asker = await open(t, `${top}/asker`)
+  const client = await open(t, `${root}/asker`)
   const streams: object[] = []
   for (let i = 0; i < 11; i += 1) {
-    const store = await open(t, `${top}/${i}`)
+    const store = await open(t, `${root}/${i}`)
     await (await atOnce(store, blocks)).close()
-    const one = Hypercore.createProtocolStream(true) as PipedStream
-    const two = Hypercore.createProtocolStream(false) as PipedStream
-    for (const stream of [one, two]) {
+    const initiator = Hypercore.createProtocolStream(true) as PipedStream
+    const responder = Hypercore.createProtocolStream(false) as PipedStream
+    for (const stream of [initiator, responder]) {
       stream.on('error', noop)
       stream.noiseStream.on('error', noop)
       t.teardown(() => stream.destroy(), { order: 1 })
     }
-    one.pipe(two).pipe(one)
-    store.replicate(one)
-    asker.replicate(two)
-    streams.push(two)
+    initiator.pipe(responder).pipe(initiator)
+    store.replicate(initiator)
+    client.replicate(responder)
+    streams.push(responder)
   }
-  const core = asker.session({ active: false }).get({ key: hashed(blocks).core().key })
+  const core = client.session({ active: false }).get({ key: hashed(blocks).core().key })
   await core.ready()
   t.is(core.peers.length, 0)
   for (const stream of streams.slice(0, 8)) core.replicate(stream)

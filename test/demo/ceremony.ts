@@ -3,10 +3,10 @@ import { join } from 'node:path'
 import { publish, type Final, type Person, type Publish } from './proc.ts'
 import type { Shipped } from './releases.ts'
 
-/** Three signers, each with keys and a store of their own; files travel between them. */
+/** Runs the signing workflow for three signers with separate keys and stores. */
 export class Ceremony {
-  readonly #desk: string
-  readonly #people: readonly Person[]
+  readonly #sharedFolder: string
+  readonly #signers: readonly Person[]
   readonly #network: readonly string[]
   readonly #publish: Publish
   #join = ''
@@ -14,31 +14,31 @@ export class Ceremony {
   #nodes = 0
 
   private constructor(
-    desk: string,
-    people: readonly Person[],
+    sharedFolder: string,
+    signers: readonly Person[],
     network: readonly string[],
     run: Publish
   ) {
-    this.#desk = desk
-    this.#people = people
+    this.#sharedFolder = sharedFolder
+    this.#signers = signers
     this.#network = network
     this.#publish = run
   }
 
   /**
-   * Makes three key pairs and the network: any two may release, any one may brake. `run`: how their
-   * commands are run, as programs unless told.
+   * Creates three key pairs and a network in which any two signers may release and any one may
+   * brake. By default commands run as child processes.
    */
   static async found(root: string, bootstrap: string, run: Publish = publish): Promise<Ceremony> {
-    const desk = join(root, 'desk')
-    await mkdir(desk)
-    const people = ['a', 'b', 'c'].map((name) => ({
+    const sharedFolder = join(root, 'desk')
+    await mkdir(sharedFolder)
+    const signers = ['a', 'b', 'c'].map((name) => ({
       home: join(root, `signer-${name}`),
       passphrase: `demo pass phrase of signer-${name}`
     }))
-    for (const person of people) await mkdir(person.home)
+    for (const person of signers) await mkdir(person.home)
     const network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
-    const ceremony = new Ceremony(desk, people, network, run)
+    const ceremony = new Ceremony(sharedFolder, signers, network, run)
     await ceremony.#makeNetwork()
     return ceremony
   }
@@ -48,36 +48,36 @@ export class Ceremony {
   }
 
   get inviteFile(): string {
-    return join(this.#desk, 'demo.invite')
+    return join(this.#sharedFolder, 'demo.invite')
   }
 
   get publisher(): Person {
     return this.person(0)
   }
 
-  /** A file on the desk: `r1.req` is the first release, `signer-a.card` the card of a signer. */
+  /** The path of a shared file, such as `r1.req` (first release) or `signer-a.card`. */
   file(name: string): string {
-    return join(this.#desk, name)
+    return join(this.#sharedFolder, name)
   }
 
-  /** Flags by which a command finds the network. */
+  /** Command-line flags for connecting to the network. */
   get network(): readonly string[] {
     return this.#network
   }
 
-  /** Pack, propose, sign by two of three, commit; returns the release id. */
+  /** Packs, proposes, signs (two of three) and commits a release. Returns its id. */
   async release(
     shipped: Shipped,
     options: {
       readonly plan: object
       readonly seeds: number
-      /** False: packed in seconds, without patches. */
+      /** False skips patches, which is faster. */
       readonly patches?: boolean
       readonly channel?: string
       readonly kind?: 'params'
     }
   ): Promise<string> {
-    const name = join(this.#desk, `r${++this.#releases}`)
+    const name = join(this.#sharedFolder, `r${++this.#releases}`)
     const planFile = `${name}.plan.json`
     await writeFile(planFile, JSON.stringify(options.plan, null, 2))
     const quick = options.patches === false ? ['--no-patches'] : []
@@ -99,18 +99,18 @@ export class Ceremony {
       '60s',
       ...this.#network
     ])
-    return textOf(final, 'release')
+    return stringField(final, 'release')
   }
 
-  /** A word of the quorum: drafted by the first signer, signed by two, sent to the fleet. */
-  async decide(name: string, words: readonly string[]): Promise<void> {
-    const file = join(this.#desk, name)
-    await this.#publish(this.person(0), [...words, '-o', `${file}.req`])
+  /** Drafts a quorum statement, collects two signatures and publishes it. */
+  async decide(name: string, args: readonly string[]): Promise<void> {
+    const file = join(this.#sharedFolder, name)
+    await this.#publish(this.person(0), [...args, '-o', `${file}.req`])
     for (const [index, letter] of ['a', 'b'].entries()) {
       await this.#sign(index, `${file}.req`, `${file}.${letter}.sig`, [])
     }
-    const answers = [`${file}.a.sig`, `${file}.b.sig`]
-    const commit = ['commit', `${file}.req`, ...answers, '--seeds', '1', '--timeout', '60s']
+    const signatures = [`${file}.a.sig`, `${file}.b.sig`]
+    const commit = ['commit', `${file}.req`, ...signatures, '--seeds', '1', '--timeout', '60s']
     await this.#publish(this.person(0), [...commit, ...this.#network])
   }
 
@@ -118,7 +118,7 @@ export class Ceremony {
     const cards: string[] = []
     for (const [index, letter] of ['a', 'b', 'c'].entries()) {
       const label = `signer-${letter}`
-      const card = join(this.#desk, `${label}.card`)
+      const card = join(this.#sharedFolder, `${label}.card`)
       const keys = [
         'keys',
         'new',
@@ -134,8 +134,8 @@ export class Ceremony {
       await this.#publish(this.person(index), keys)
       cards.push('--card', card)
     }
-    const t1 = join(this.#desk, 't1')
-    const enroller = ['--enroller', join(this.#desk, 'signer-a.card')]
+    const t1 = join(this.#sharedFolder, 't1')
+    const enroller = ['--enroller', join(this.#sharedFolder, 'signer-a.card')]
     const roles = ['--root', '2', '--release', '2', '--brake', '1', ...enroller]
     await this.#publish(this.person(0), [
       'init',
@@ -146,37 +146,37 @@ export class Ceremony {
       '-o',
       `${t1}.req`
     ])
-    const answers: string[] = []
+    const signatures: string[] = []
     for (const [index, letter] of ['a', 'b', 'c'].entries()) {
       await this.#sign(index, `${t1}.req`, `${t1}.${letter}.sig`, [])
-      answers.push(`${t1}.${letter}.sig`)
+      signatures.push(`${t1}.${letter}.sig`)
     }
-    const commit = ['commit', `${t1}.req`, ...answers, '--alone', ...this.#network]
+    const commit = ['commit', `${t1}.req`, ...signatures, '--alone', ...this.#network]
     const final = await this.#publish(this.person(0), commit)
-    this.#join = textOf(final, 'join')
+    this.#join = stringField(final, 'join')
     await this.#publish(this.person(1), ['join', this.#join, '--timeout', '1s', ...this.#network])
   }
 
   async #sign(
     index: number,
     request: string,
-    answer: string,
-    more: readonly string[]
+    signatureFile: string,
+    extraArgs: readonly string[]
   ): Promise<void> {
     const label = `signer-${'abc'[index] ?? ''}`
     const key = ['--key', label, '--passphrase-fd', '3']
-    await this.#publish(this.person(index), ['sign', request, ...key, ...more, '-o', answer])
+    await this.#publish(this.person(index), ['sign', request, ...key, ...extraArgs, '-o', signatureFile])
   }
 
-  /** `more`: further flags of `ota-publish invite`. */
-  async invite(slots: number, more: readonly string[] = []): Promise<void> {
+  /** `extraArgs` are passed to `ota-publish invite`. */
+  async invite(slots: number, extraArgs: readonly string[] = []): Promise<void> {
     this.#nodes = slots
     const key = ['--key', 'signer-a', '--passphrase-fd', '3']
     const labels = ['--slots', String(slots), '--label', 'operator=demo']
     await this.#publish(this.person(0), [
       'invite',
       ...labels,
-      ...more,
+      ...extraArgs,
       ...key,
       '-o',
       this.inviteFile
@@ -186,13 +186,13 @@ export class Ceremony {
 
   /** Signers a, b and c by index. */
   person(index: number): Person {
-    const person = this.#people[index]
+    const person = this.#signers[index]
     if (person === undefined) throw new Error(`there is no signer ${index}`)
     return person
   }
 }
 
-function textOf(final: Pick<Final, 'data'>, name: string): string {
+function stringField(final: Pick<Final, 'data'>, name: string): string {
   const value = final.data[name]
   if (typeof value !== 'string') throw new Error(`the command printed no "${name}"`)
   return value

@@ -1,6 +1,6 @@
 import { Agent, get } from 'node:http'
 
-/** What one target has answered so far. */
+/** Request counts for one target. */
 export interface Tally {
   sent: number
   answered: number
@@ -10,29 +10,28 @@ export interface Tally {
 
 /** Requests a client sends over one connection before it opens the next. */
 const requestsPerConnection = 8
-/** What has not answered by then, when the load ends, is lost. */
-const lateMs = 5_000
+/** How long `stop` waits for pending responses. */
+const drainMs = 5_000
 
 /**
- * A steady open-loop load: requests leave at scheduled moments whatever the answers do, so that a
- * pause of the server is seen and not waited out. Half of them come on connections that are kept
- * for eight requests, half on a new connection each.
+ * An open-loop load generator: requests are sent on schedule regardless of responses, so server
+ * pauses are visible. Half use keep-alive connections (eight requests each), half a new one.
  */
 export class Load {
   readonly tallies: readonly Tally[]
   readonly #ports: readonly number[]
   readonly #everyMs: number
-  readonly #kept: { agent: Agent; uses: number }[]
-  readonly #open = new Set<Promise<void>>()
+  readonly #connections: { agent: Agent; uses: number }[]
+  readonly #pending = new Set<Promise<void>>()
   #timer: NodeJS.Timeout | null = null
   #round = 0
 
-  /** `everyMs` between two requests to one target. */
+  /** `everyMs` is the request interval per target. */
   constructor(ports: readonly number[], everyMs: number) {
     this.#ports = ports
     this.#everyMs = everyMs
     this.tallies = ports.map(() => ({ sent: 0, answered: 0, lost: 0, reasons: new Map() }))
-    this.#kept = ports.map(() => ({ agent: keepAlive(), uses: 0 }))
+    this.#connections = ports.map(() => ({ agent: keepAlive(), uses: 0 }))
   }
 
   start(): void {
@@ -45,15 +44,15 @@ export class Load {
     }, slice)
   }
 
-  /** Stops sending and waits for what is under way, a little while: a dead target never answers. */
+  /** Stops sending and waits for pending requests, with a timeout for dead targets. */
   async stop(): Promise<void> {
     if (this.#timer !== null) clearInterval(this.#timer)
     this.#timer = null
     const late = new Promise<void>((resolve) => {
-      setTimeout(resolve, lateMs).unref()
+      setTimeout(resolve, drainMs).unref()
     })
-    await Promise.race([Promise.all(this.#open), late])
-    for (const { agent } of this.#kept) agent.destroy()
+    await Promise.race([Promise.all(this.#pending), late])
+    for (const { agent } of this.#connections) agent.destroy()
   }
 
   get lost(): number {
@@ -66,8 +65,8 @@ export class Load {
 
   #send(target: number): void {
     const request = this.#request(target)
-    this.#open.add(request)
-    void request.finally(() => this.#open.delete(request))
+    this.#pending.add(request)
+    void request.finally(() => this.#pending.delete(request))
   }
 
   async #request(target: number): Promise<void> {
@@ -76,8 +75,8 @@ export class Load {
     if (tally === undefined || port === undefined) return
     tally.sent++
     const agent = this.#agentFor(target)
-    const problem = await ask(port, agent)
-    if (agent !== false && agent !== this.#kept[target]?.agent && isIdle(agent)) agent.destroy()
+    const problem = await sendRequest(port, agent)
+    if (agent !== false && agent !== this.#connections[target]?.agent && isIdle(agent)) agent.destroy()
     if (problem === null) tally.answered++
     else {
       tally.lost++
@@ -87,13 +86,13 @@ export class Load {
 
   #agentFor(target: number): Agent | false {
     if (this.#round % 2 === 0) return false
-    const kept = this.#kept[target]
-    if (kept === undefined) return false
-    if (++kept.uses > requestsPerConnection) {
-      kept.agent = keepAlive()
-      kept.uses = 1
+    const connection = this.#connections[target]
+    if (connection === undefined) return false
+    if (++connection.uses > requestsPerConnection) {
+      connection.agent = keepAlive()
+      connection.uses = 1
     }
-    return kept.agent
+    return connection.agent
   }
 }
 
@@ -101,15 +100,13 @@ function keepAlive(): Agent {
   return new Agent({ keepAlive: true, maxSockets: 1 })
 }
 
-/**
- * An agent given up is closed only when nothing is under way on it: we must not lose by ourselves.
- */
+/** A retired agent is destroyed only when idle, so the client never causes a lost request. */
 function isIdle(agent: Agent): boolean {
   return Object.keys(agent.sockets).length === 0 && Object.keys(agent.requests).length === 0
 }
 
-/** Null when the answer came whole with status 200, else what went wrong. */
-function ask(port: number, agent: Agent | false): Promise<string | null> {
+/** Returns the error, or null for a complete 200 response. */
+function sendRequest(port: number, agent: Agent | false): Promise<string | null> {
   return new Promise((resolve) => {
     const request = get({ host: '127.0.0.1', port, path: '/version.txt', agent }, (response) => {
       response.resume()

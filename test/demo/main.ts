@@ -1,6 +1,6 @@
 /**
- * The main job, end to end, on one machine: three signers publish a real program through the
- * ceremony to real nodes under load; a good release goes through, a bad one is stopped and undone.
+ * End-to-end demo on one machine: three signers publish a real program to nodes under load. A good
+ * release completes; a bad one is halted and rolled back.
  */
 import { join } from 'node:path'
 import { Ceremony } from './ceremony.ts'
@@ -13,8 +13,8 @@ import { Rollout } from './rollout.ts'
 import { Show } from './show.ts'
 import { onStage } from './stage.ts'
 
-/** Everything that must be gone at the end, in the order it goes. */
-interface World {
+/** Resources to clean up at the end. */
+interface Resources {
   readonly root: string
   fleet: Fleet | null
   load: Load | null
@@ -22,34 +22,34 @@ interface World {
 
 async function run(
   options: Options,
-  show: Show,
-  world: World,
+  reporter: Show,
+  resources: Resources,
   bootstrap: string
 ): Promise<Outcome> {
-  const shipped = await layReleases(join(world.root, 'releases'))
-  show.step('three signers make their keys and a network in which any two of them may release', {
+  const shipped = await layReleases(join(resources.root, 'releases'))
+  reporter.step('creating keys for three signers and a 2-of-3 network', {
     phase: 'ceremony'
   })
-  const ceremony = await Ceremony.found(world.root, bootstrap)
+  const ceremony = await Ceremony.found(resources.root, bootstrap)
   await ceremony.invite(options.nodes)
-  const rollout = new Rollout(show, ceremony)
+  const rollout = new Rollout(reporter, ceremony)
   await rollout.publishFirst(shipped.first, bootstrap)
-  world.fleet = await Fleet.launch({
-    root: world.root,
+  resources.fleet = await Fleet.launch({
+    root: resources.root,
     nodes: options.nodes,
     inviteFile: ceremony.inviteFile,
     bootstrap
   })
-  await rollout.installed(world.fleet, shipped.first)
-  world.load = new Load(
-    world.fleet.members.map((member) => member.port),
+  await rollout.installed(resources.fleet, shipped.first)
+  resources.load = new Load(
+    resources.fleet.members.map((member) => member.port),
     250
   )
-  world.load.start()
-  const good = await shipGood(rollout, world.fleet, world.load, shipped.good)
-  const bad = await rollout.bad(world.fleet, world.load, { good: shipped.good, bad: shipped.bad })
-  await world.load.stop()
-  return judge(options, world.fleet, world.load, { good, bad })
+  resources.load.start()
+  const good = await shipGood(rollout, resources.fleet, resources.load, shipped.good)
+  const bad = await rollout.bad(resources.fleet, resources.load, { good: shipped.good, bad: shipped.bad })
+  await resources.load.stop()
+  return judge(options, resources.fleet, resources.load, { good, bad })
 }
 
 async function shipGood(
@@ -59,20 +59,20 @@ async function shipGood(
   good: Shipped
 ): Promise<Outcome['good']> {
   const lostBefore = load.lost
-  const seen = await rollout.good(fleet, load, good)
-  return { ...seen, lost: load.lost - lostBefore }
+  const result = await rollout.good(fleet, load, good)
+  return { ...result, lost: load.lost - lostBefore }
 }
 
 const options = readOptions(process.argv.slice(2))
-const show = new Show(options.json)
-const about = { name: 'demo', keep: options.keep }
-process.exitCode = await onStage(show, about, async ({ root, bootstrap }) => {
-  const world: World = { root, fleet: null, load: null }
+const reporter = new Show(options.json)
+const demoOptions = { name: 'demo', keep: options.keep }
+process.exitCode = await onStage(reporter, demoOptions, async ({ root, bootstrap }) => {
+  const resources: Resources = { root, fleet: null, load: null }
   try {
-    const outcome = await run(options, show, world, bootstrap)
+    const outcome = await run(options, reporter, resources, bootstrap)
     return { outcome, rows: (seconds) => closingRows(outcome, seconds) }
   } finally {
-    await world.load?.stop()
-    await world.fleet?.stop()
+    await resources.load?.stop()
+    await resources.fleet?.stop()
   }
 })

@@ -1,23 +1,24 @@
+/** Command-line options of the main demo. */
 import { parseArgs } from 'node:util'
 
 export interface Options {
   readonly json: boolean
   readonly nodes: number
-  /** Keeps the folder with homes and logs for a look afterwards. */
+  /** Keep the homes and logs for inspection. */
   readonly keep: boolean
 }
 
 const usage = `Usage:
-    npm run demo -- [--nodes N] [--json] [--keep]
+  npm run demo -- [--nodes N] [--json] [--keep]
 
-Ships http-server 14.1.0, 14.1.1 and a version that turns bad to N nodes on this machine
-(2 to 50, default 20), under load, and says what held.
+Ships http-server 14.1.0, 14.1.1 and a crashing version to N nodes on this machine
+(2 to 50, default 20), under load, and reports the results.
 
 Example:
-    $ npm run demo -- --json | tail -n 1
+  $ npm run demo -- --json | tail -n 1
 `
 
-/** Reads the flags; a wrong one ends the process with exit 2 before anything is started. */
+/** Parses the flags and exits with 2 on a usage error. */
 export function readOptions(argv: readonly string[]): Options {
   try {
     return parse(argv)

@@ -1,23 +1,22 @@
+/** Evaluates and summarizes the main demo. */
 import { residentMb, type Fleet } from './fleet.ts'
 import type { Load } from './load.ts'
 import type { Options } from './options.ts'
 
-/** What the good release must have shown. */
 export interface GoodSeen {
   readonly upgraded: number
-  /** Nodes in the first stage: how many went before anyone was measured. */
+  /** Nodes that upgraded before any result was available. */
   readonly firstStage: number
   readonly completed: boolean
   readonly seconds: number
 }
 
-/** What the bad release must have shown. */
 export interface BadSeen {
-  /** Nodes that ever had it in charge. */
+  /** Nodes that ever started the release. */
   readonly exposed: number
   readonly restored: number
   readonly halted: boolean
-  /** Starts of it after the halt: none. */
+  /** Starts after the halt; expected to be 0. */
   readonly triedAgain: number
   readonly seconds: number
 }
@@ -35,24 +34,24 @@ export interface Outcome {
   readonly residentMb: { readonly daemon: number; readonly launcher: number }
 }
 
-/** The one place that says whether all held. */
+/** Decides whether the demo passed. */
 export async function judge(
   options: Options,
   fleet: Fleet,
   load: Load,
-  seen: { readonly good: Outcome['good']; readonly bad: BadSeen }
+  results: { readonly good: Outcome['good']; readonly bad: BadSeen }
 ): Promise<Outcome> {
-  const { good, bad } = seen
-  const goodHeld =
+  const { good, bad } = results
+  const goodPassed =
     good.upgraded === options.nodes && good.firstStage === 1 && good.completed && good.lost === 0
-  const badHeld =
+  const badPassed =
     bad.exposed <= 2 && bad.restored === options.nodes && bad.halted && bad.triedAgain === 0
   const reasons: Record<string, number> = {}
   for (const tally of load.tallies) {
     for (const [reason, count] of tally.reasons) reasons[reason] = (reasons[reason] ?? 0) + count
   }
   return {
-    ok: goodHeld && badHeld,
+    ok: goodPassed && badPassed,
     nodes: options.nodes,
     good,
     bad,
@@ -64,14 +63,14 @@ export async function judge(
 /** Median resident memory over the fleet, in MB. */
 async function memory(fleet: Fleet): Promise<Outcome['residentMb']> {
   await fleet.refresh()
-  const of = async (name: 'daemon' | 'launcher'): Promise<number> => {
+  const median = async (name: 'daemon' | 'launcher'): Promise<number> => {
     const sizes = await Promise.all(
       fleet.members.map((member) => residentMb(member.status?.pids[name] ?? 0))
     )
     sizes.sort((a, b) => a - b)
     return Math.round(sizes[Math.floor(sizes.length / 2)] ?? 0)
   }
-  return { daemon: await of('daemon'), launcher: await of('launcher') }
+  return { daemon: await median('daemon'), launcher: await median('launcher') }
 }
 
 export function closingRows(
@@ -87,16 +86,16 @@ export function closingRows(
     ['  halted', bad.halted ? 'yes' : 'no'],
     ['  tried again', `${bad.triedAgain}`],
     ['  took', `${bad.seconds} s`],
-    ['load', `${load.answered} answered, ${load.lost} lost${why(load.reasons)}`],
+    ['load', `${load.answered} answered, ${load.lost} lost${formatReasons(load.reasons)}`],
     [
       'memory',
-      `${outcome.residentMb.daemon} MB a daemon, ${outcome.residentMb.launcher} MB a launcher`
+      `${outcome.residentMb.daemon} MB per daemon, ${outcome.residentMb.launcher} MB per launcher`
     ],
-    ['all held', outcome.ok ? `yes, in ${seconds} s` : 'NO']
+    ['passed', outcome.ok ? `yes, in ${seconds} s` : 'NO']
   ]
 }
 
-function why(reasons: Outcome['load']['reasons']): string {
+function formatReasons(reasons: Outcome['load']['reasons']): string {
   const list = Object.entries(reasons).map(([reason, count]) => `${reason} × ${count}`)
   return list.length === 0 ? '' : ` (${list.join(', ')})`
 }

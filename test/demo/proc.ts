@@ -1,3 +1,4 @@
+/** Runs `ota-node` and `ota-publish` as child processes and tracks them for cleanup. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { createWriteStream, type WriteStream } from 'node:fs'
@@ -5,7 +6,7 @@ import { join } from 'node:path'
 import { binPath } from '../tools/paths.ts'
 
 export interface Person {
-  /** Folder that holds this person's keys and store. */
+  /** Holds this signer's keys and store. */
   readonly home: string
   readonly passphrase: string
 }
@@ -21,20 +22,19 @@ export interface Final {
 
 const running = new Set<ChildProcess>()
 
-/** Where a person's keys and store lie. */
+/** Points the CLI at a signer's keys and store. */
 export function environment({ home }: Person): NodeJS.ProcessEnv {
   return { XDG_CONFIG_HOME: join(home, 'config'), XDG_STATE_HOME: join(home, 'state') }
 }
 
-/** How a command ended. */
 export interface Ended {
   readonly exit: number | null
-  /** Null: it printed no final line. */
+  /** Null if no final line was printed. */
   readonly final: Final | null
   readonly stderr: string
 }
 
-/** Runs one command with `--json` to its end, whatever end that is. */
+/** Runs a command with `--json` and returns its result, even on failure. */
 export async function run(
   program: 'ota-node' | 'ota-publish',
   args: readonly string[],
@@ -51,31 +51,31 @@ export async function run(
     secret.on('error', () => undefined) // a command that needs no key closes it unread
     secret.end(options.passphrase ?? '')
   }
-  let out = ''
+  let stdout = ''
   let stderr = ''
-  child.stdout?.on('data', (part) => (out += String(part)))
+  child.stdout?.on('data', (part) => (stdout += String(part)))
   child.stderr?.on('data', (part) => (stderr += String(part)))
   const [exit] = (await once(child, 'close')) as [number | null]
   running.delete(child)
-  return { exit, final: parseFinal(out.trim().split('\n').at(-1) ?? ''), stderr }
+  return { exit, final: parseFinal(stdout.trim().split('\n').at(-1) ?? ''), stderr }
 }
 
-/** Runs one `ota-publish` command of a person; the pass phrase goes through descriptor 3. */
-export async function tryPublish(person: Person, args: readonly string[]): Promise<Ended> {
-  const { home, passphrase } = person
+/** Runs `ota-publish` as a signer, passing the passphrase on descriptor 3. */
+export async function tryPublish(signer: Person, args: readonly string[]): Promise<Ended> {
+  const { home, passphrase } = signer
   return await run('ota-publish', [...args, '-y'], {
     cwd: home,
-    env: environment(person),
+    env: environment(signer),
     passphrase
   })
 }
 
-/** Runs one `ota-publish` command of a person, which must succeed. */
-export type Publish = (person: Person, args: readonly string[]) => Promise<Pick<Final, 'data'>>
+/** Runs `ota-publish` as a signer and throws on failure. */
+export type Publish = (signer: Person, args: readonly string[]) => Promise<Pick<Final, 'data'>>
 
 /** As `tryPublish`, for a command that must succeed. */
-export async function publish(person: Person, args: readonly string[]): Promise<Final> {
-  const { final, stderr } = await tryPublish(person, args)
+export async function publish(signer: Person, args: readonly string[]): Promise<Final> {
+  const { final, stderr } = await tryPublish(signer, args)
   if (final === null) throw new Error(`ota-publish ${args.join(' ')}: ${stderr || 'no final line'}`)
   if (!final.ok) {
     throw new Error(`ota-publish ${args.join(' ')}: ${final.code ?? ''} ${final.message ?? ''}`)
@@ -85,7 +85,7 @@ export async function publish(person: Person, args: readonly string[]): Promise<
 
 function parseFinal(line: string): Final | null {
   if (!line.startsWith('{')) return null
-  // The shape is that of our own programs, printed by the command we just ran.
+  // Cast: the line was printed by our own CLI.
   const value = JSON.parse(line) as { tag: string; data?: Final['data'] } & Omit<Final, 'data'>
   return value.tag === 'final' ? { ...value, data: value.data ?? {} } : null
 }
@@ -105,7 +105,7 @@ export interface StartOptions {
   readonly cwd: string
 }
 
-/** The same for any script of ours. */
+/** Like `start`, for any script. */
 export function startScript(
   script: string,
   args: readonly string[],
@@ -124,22 +124,22 @@ export function startScript(
   return child
 }
 
-/** Ends a process: SIGTERM, and SIGKILL when it has not gone in `graceMs`. */
+/** Sends SIGTERM, then SIGKILL after `graceMs`. */
 export async function stop(child: ChildProcess, graceMs: number): Promise<void> {
   if (child.exitCode !== null || child.signalCode !== null) return
-  const gone = once(child, 'exit')
+  const exited = once(child, 'exit')
   child.kill('SIGTERM')
   const timer = setTimeout(() => child.kill('SIGKILL'), graceMs)
-  await gone
+  await exited
   clearTimeout(timer)
 }
 
-/** Ends whatever is still running, for Ctrl-C and failures. */
+/** Stops all tracked processes. */
 export async function stopAll(): Promise<void> {
   await Promise.all([...running].map((child) => stop(child, 8_000)))
 }
 
-/** The same at once, for a process that is about to exit and can wait for nothing. */
+/** Kills all tracked processes synchronously, for use in exit handlers. */
 export function killAll(): void {
   for (const child of running) child.kill('SIGKILL')
 }

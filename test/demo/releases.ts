@@ -1,8 +1,9 @@
+/** Builds the demo's releases from the third-party http-server package. */
 import { cp, mkdir, readFile, writeFile } from 'node:fs/promises'
 import { createRequire } from 'node:module'
 import { dirname, join } from 'node:path'
 
-/** What the demo ships: a real third-party program, and a version of it that turns bad. */
+/** A release folder ready to be packed. */
 export interface Shipped {
   readonly label: string
   readonly folder: string
@@ -23,12 +24,12 @@ async function vendor(from: string, as: string, into: string, done: Set<string>)
   for (const name of Object.keys(manifest.dependencies ?? {})) {
     if (done.has(name)) continue
     done.add(name)
-    await vendor(folderOf(name, manifestFile), name, into, done)
+    await vendor(packageFolder(name, manifestFile), name, into, done)
   }
 }
 
 /** The folder of an installed package, also when its `exports` hide package.json. */
-function folderOf(name: string, fromFile: string): string {
+function packageFolder(name: string, fromFile: string): string {
   const paths = createRequire(fromFile).resolve.paths(name) ?? []
   for (const path of paths) {
     try {
@@ -40,7 +41,7 @@ function folderOf(name: string, fromFile: string): string {
   throw new Error(`package ${name} is not installed: run npm install first`)
 }
 
-/** The times a demo can wait for; a real release would keep the defaults. */
+/** Uses shortened timings; a real release would keep the defaults. */
 function otaJson(version: string, program: string): object {
   return {
     ota: 1,
@@ -65,8 +66,8 @@ function otaJson(version: string, program: string): object {
   }
 }
 
-/** The bad version answers, so it is healthy, and dies a moment after its first answer. */
-const turnsBad = `'use strict'
+/** The bad version passes its health check, then exits shortly after its first request. */
+const crashingScript = `'use strict'
 const { Server } = require('http')
 const emit = Server.prototype.emit
 let armed = false
@@ -80,11 +81,11 @@ Server.prototype.emit = function (name, ...args) {
 require('../node_modules/http-server/bin/http-server')
 `
 
-async function lay(folder: string, version: string, label: string, bad: boolean): Promise<Shipped> {
+async function writeRelease(folder: string, version: string, label: string, bad: boolean): Promise<Shipped> {
   const program = bad ? 'bin/http-server.js' : 'node_modules/http-server/bin/http-server'
   await mkdir(join(folder, 'site'), { recursive: true })
   await vendor(
-    folderOf(`http-server-${version}`, import.meta.url),
+    packageFolder(`http-server-${version}`, import.meta.url),
     'http-server',
     folder,
     new Set()
@@ -93,20 +94,20 @@ async function lay(folder: string, version: string, label: string, bad: boolean)
   await writeFile(join(folder, 'site', 'index.html'), `<h1>http-server ${label}</h1>\n`)
   if (bad) {
     await mkdir(join(folder, 'bin'))
-    await writeFile(join(folder, program), turnsBad)
+    await writeFile(join(folder, program), crashingScript)
   }
   const text = JSON.stringify(otaJson(label, program), null, 2)
   await writeFile(join(folder, 'ota.json'), `${text}\n`)
   return { label, folder }
 }
 
-/** Lays out the three releases below `root`: what runs first, the good update, the bad one. */
+/** Writes the initial, good and bad releases under `root`. */
 export async function layReleases(
   root: string
 ): Promise<{ readonly first: Shipped; readonly good: Shipped; readonly bad: Shipped }> {
   return {
-    first: await lay(join(root, 'v1'), '14.1.0', '14.1.0', false),
-    good: await lay(join(root, 'v2'), '14.1.1', '14.1.1', false),
-    bad: await lay(join(root, 'v3'), '14.1.1', '14.1.2', true)
+    first: await writeRelease(join(root, 'v1'), '14.1.0', '14.1.0', false),
+    good: await writeRelease(join(root, 'v2'), '14.1.1', '14.1.1', false),
+    bad: await writeRelease(join(root, 'v3'), '14.1.1', '14.1.2', true)
   }
 }

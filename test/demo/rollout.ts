@@ -8,17 +8,17 @@ import { start, stop } from './proc.ts'
 import type { Shipped } from './releases.ts'
 import type { Show } from './show.ts'
 
-/** How long the demo waits for one thing to come true before it calls it a failure. */
-const patienceMs = 120_000
-/** How long it watches that a halted release is left alone. */
+/** Timeout for each awaited condition. */
+const timeoutMs = 120_000
+/** How long to watch for retries of a halted release. */
 const quietMs = 6_000
 
-/** Checkpoint 1 of the plan: only then a node is good, and the next one may go. */
+/** Checkpoint 1 of the plan, when a node counts as good and the next may start. */
 const goodAfterMs = 3_000
 
 /**
- * The plan of both releases: *small*, with minutes shortened to seconds. `settle` is above what a
- * report takes to the last node, which may hear of it a second later and ask again after two.
+ * The `small` plan with minutes shortened to seconds. `settle` exceeds the time a report needs to
+ * reach the last node: one second to be announced and two for a retry.
  */
 export const plan = {
   policy: 1,
@@ -30,14 +30,14 @@ export const plan = {
   undoSpread: '2s'
 }
 
-/** Publishes and watches until what must come true has come true. */
+/** Publishes each demo release and waits for the fleet to reach the expected state. */
 export class Rollout {
-  readonly #show: Show
+  readonly #reporter: Show
   readonly #ceremony: Ceremony
   #seeder: ChildProcess | null = null
 
-  constructor(show: Show, ceremony: Ceremony) {
-    this.#show = show
+  constructor(reporter: Show, ceremony: Ceremony) {
+    this.#reporter = reporter
     this.#ceremony = ceremony
   }
 
@@ -50,7 +50,7 @@ export class Rollout {
       logFile: join(home, 'seed.log'),
       env: { XDG_CONFIG_HOME: join(home, 'config'), XDG_STATE_HOME: join(home, 'state') }
     })
-    this.#show.step(`http-server ${shipped.label} is published with 2 of 3 signatures`, {
+    this.#reporter.step(`http-server ${shipped.label} is published with 2 of 3 signatures`, {
       phase: 'published',
       label: shipped.label
     })
@@ -66,17 +66,17 @@ export class Rollout {
     )
     // The publisher's store is needed for the next commit; the nodes carry the release from here.
     if (this.#seeder !== null) await stop(this.#seeder, 8_000)
-    this.#show.step(`${fleet.members.length} nodes run ${shipped.label}; the publisher is gone`, {
+    this.#reporter.step(`${fleet.members.length} nodes run ${shipped.label}; publisher offline`, {
       phase: 'installed',
       nodes: fleet.members.length
     })
   }
 
   async good(fleet: Fleet, load: Load, shipped: Shipped): Promise<GoodSeen> {
-    const begun = performance.now()
+    const startMs = performance.now()
     const release = await this.#ceremony.release(shipped, { plan, seeds: 2 })
-    this.#show.step(
-      `${shipped.label} is published, two nodes hold it whole, the publisher is gone`,
+    this.#reporter.step(
+      `${shipped.label} is published and seeded by two nodes; publisher offline`,
       {
         phase: 'published',
         label: shipped.label
@@ -90,7 +90,7 @@ export class Rollout {
       upgraded: fleet.on(shipped.label),
       firstStage: startedFirst(fleet, release),
       completed: fleet.members.every(isDone(release)),
-      seconds: Math.round((performance.now() - begun) / 1_000)
+      seconds: Math.round((performance.now() - startMs) / 1_000)
     }
   }
 
@@ -99,10 +99,10 @@ export class Rollout {
     load: Load,
     shipped: { readonly good: Shipped; readonly bad: Shipped }
   ): Promise<BadSeen> {
-    const begun = performance.now()
+    const startMs = performance.now()
     const release = await this.#ceremony.release(shipped.bad, { plan, seeds: 2 })
-    this.#show.step(
-      `${shipped.bad.label} is published: it reports healthy and dies a moment later`,
+    this.#reporter.step(
+      `${shipped.bad.label} is published: it reports healthy, then crashes`,
       {
         phase: 'published',
         label: shipped.bad.label
@@ -122,23 +122,23 @@ export class Rollout {
       restored: fleet.on(shipped.good.label),
       halted: halted(),
       triedAgain: attempts(fleet, release) - before,
-      seconds: Math.round((performance.now() - begun) / 1_000)
+      seconds: Math.round((performance.now() - startMs) / 1_000)
     }
   }
 
   async #until(
     fleet: Fleet,
     load: Load | null,
-    what: string,
+    phase: string,
     reached: () => boolean
   ): Promise<void> {
-    const deadline = performance.now() + patienceMs
+    const deadline = performance.now() + timeoutMs
     for (;;) {
       await fleet.refresh()
-      this.#show.fleet(fleet, load, { phase: what, ...summary(fleet) })
+      this.#reporter.fleet(fleet, load, { phase, ...summary(fleet) })
       if (reached()) return
       if (performance.now() > deadline) {
-        throw new Error(`${what} did not come about in ${patienceMs / 1_000} s`)
+        throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${phase}`)
       }
       await new Promise((resolve) => setTimeout(resolve, 1_000))
     }
@@ -170,7 +170,7 @@ function isDone(release: string): (member: Member) => boolean {
   return (member) => phaseOf(member, release) === 'completed'
 }
 
-/** How many took charge before the first of them can have reported good. */
+/** Counts the nodes that started before the first one could have reported success. */
 function startedFirst(fleet: Fleet, release: string): number {
   const starts = fleet.members
     .map(({ status }) => status?.treatment)

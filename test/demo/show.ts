@@ -1,13 +1,13 @@
 import type { Fleet } from './fleet.ts'
 import type { Load } from './load.ts'
 
-/** One line of what is known right now; the same facts as a picture, a plain line, or JSON. */
+/** A status snapshot, rendered as text or JSON. */
 export interface Facts {
   readonly phase: string
   readonly [fact: string]: string | number | boolean | null
 }
 
-/** Prints the demo: a picture on a terminal, plain lines elsewhere, NDJSON with `--json`. */
+/** Prints demo progress: a live view on a terminal, otherwise lines, or NDJSON with `--json`. */
 export class Show {
   readonly #json: boolean
   readonly #live: boolean
@@ -19,24 +19,24 @@ export class Show {
     this.#live = !json && process.stdout.isTTY
   }
 
-  /** A step that is done or begins; stays on the screen. */
+  /** Prints a permanent progress line. */
   step(text: string, facts: Facts): void {
     if (this.#json) return this.#line(JSON.stringify({ tag: 'step', data: { text, ...facts } }))
     this.#erase()
     this.#line(text)
   }
 
-  /** The fleet as it is; drawn over itself on a terminal, said only when it changed elsewhere. */
+  /** Redraws the fleet status on a terminal; elsewhere prints only changes. */
   fleet(fleet: Fleet, load: Load | null, facts: Facts): void {
     const key = JSON.stringify(facts)
     if (this.#live) return this.#draw(fleet, load, facts)
     if (key === this.#last) return
     this.#last = key
     if (this.#json) this.#line(JSON.stringify({ tag: 'fleet', data: facts }))
-    else this.#line(`  ${sentence(facts)}`)
+    else this.#line(`  ${formatFacts(facts)}`)
   }
 
-  /** The closing table. */
+  /** Prints the summary table. */
   table(rows: readonly (readonly [string, string])[]): void {
     if (this.#json) return
     this.#erase()
@@ -56,7 +56,7 @@ export class Show {
     })
     for (let at = 0; at < cells.length; at += 5)
       this.#paint(`  ${cells.slice(at, at + 5).join('  ')}`)
-    this.#paint(`  ${sentence(facts)}`)
+    this.#paint(`  ${formatFacts(facts)}`)
     if (load !== null) this.#paint(`  load: ${load.answered} answered, ${load.lost} lost`)
   }
 
@@ -75,7 +75,7 @@ export class Show {
   }
 }
 
-/** What a node is doing, in one character beside its version. */
+/** A one-character indicator of a node's state. */
 function mark(state: string | undefined): string {
   if (state === undefined) return ' '
   if (state === 'trial' || state === 'cutover') return '*'
@@ -83,7 +83,7 @@ function mark(state: string | undefined): string {
   return ' '
 }
 
-function sentence(facts: Facts): string {
+function formatFacts(facts: Facts): string {
   return Object.entries(facts)
     .map(([name, value]) => (name === 'phase' ? String(value) : `${name} ${value}`))
     .join('  ')

@@ -5,25 +5,25 @@ import createTestnet from '@hyperswarm/testnet'
 import { stopAll } from './proc.ts'
 import type { Show } from './show.ts'
 
-/** What a demo needs and must leave nothing of. */
+/** A demo's temporary folder and private DHT. */
 export interface Stage {
   readonly root: string
   readonly bootstrap: string
 }
 
 /**
- * Runs a play in a folder and a network of its own, and clears both away whatever happens, Ctrl-C
- * included. Prints the closing table and the last line of `--json`; returns the exit code.
+ * Runs a scenario in a temporary folder and private network, cleaning up even after Ctrl-C. Prints
+ * the summary and returns the exit code.
  */
 export async function onStage(
-  show: Show,
+  reporter: Show,
   { name, keep }: { readonly name: string; readonly keep: boolean },
-  play: (stage: Stage) => Promise<{
+  scenario: (environment: Stage) => Promise<{
     readonly outcome: { readonly ok: boolean }
     readonly rows: (seconds: number) => readonly (readonly [string, string])[]
   }>
 ): Promise<number> {
-  const begun = performance.now()
+  const startMs = performance.now()
   const testnet = await createTestnet(6)
   const root = await mkdtemp(join(tmpdir(), `upswell-${name}-`))
   const clean = async (): Promise<void> => {
@@ -41,20 +41,20 @@ export async function onStage(
     process.once(signal, () => void cleanOnce().finally(() => process.exit(exit)))
   }
   const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-  let seen: Awaited<ReturnType<typeof play>> | null = null
+  let result: Awaited<ReturnType<typeof scenario>> | null = null
   let failed: string | null = null
   try {
-    seen = await play({ root, bootstrap })
+    result = await scenario({ root, bootstrap })
   } catch (error) {
     failed = error instanceof Error ? error.message : String(error)
   }
   await cleanOnce()
-  const seconds = Math.round((performance.now() - begun) / 1_000)
-  if (seen !== null) show.table(seen.rows(seconds))
+  const seconds = Math.round((performance.now() - startMs) / 1_000)
+  if (result !== null) reporter.table(result.rows(seconds))
   if (failed !== null) process.stderr.write(`${name}: error: ${failed}\n`)
-  const ok = seen?.outcome.ok ?? false
+  const ok = result?.outcome.ok ?? false
   const exit = ok ? 0 : 1
   const code = ok ? null : 'INTERNAL'
-  show.final({ ok, code, exit, message: failed, hint: null, ...seen?.outcome, seconds })
+  reporter.final({ ok, code, exit, message: failed, hint: null, ...result?.outcome, seconds })
   return exit
 }

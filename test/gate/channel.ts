@@ -6,25 +6,25 @@ import { statusOf } from '../../lib/rollout/decide/queue.ts'
 import { World } from '../rollout/world.ts'
 
 export interface ChannelStep {
-  /** What signers do, or what befalls the fleet. */
+  /** A signer action or fleet event. */
   readonly do?: string
-  /** How long passes, like "5m". */
+  /** Time to advance, such as "5m". */
   readonly after?: string
-  /** A release and the state it comes to. */
+  /** A release name and the state to wait for. */
   readonly until?: string
-  /** Releases by name, and where each is for every node. */
+  /** The expected state of each release, by name. */
   readonly is: Readonly<Record<string, string>>
 }
 
 export interface ChannelStory {
   readonly story: string
-  /** Releases that crash on whoever starts them. */
+  /** Releases that crash on every node. */
   readonly crash?: readonly string[]
   readonly steps: readonly ChannelStep[]
 }
 
 const nodes = 24
-const patienceMs = 30 * DAY
+const timeoutMs = 30 * DAY
 const units: Readonly<Record<string, number>> = { s: SECOND, m: MINUTE, h: HOUR }
 
 const { policy } = readPolicyFile(
@@ -41,7 +41,7 @@ const { policy } = readPolicyFile(
   { nodes }
 )
 
-/** Releases of one channel, one after another, on a whole fleet. */
+/** Runs a scenario of successive releases on one channel against a simulated fleet. */
 export class Channel {
   readonly #world: World
   readonly #names = new Map<string, Bytes>()
@@ -58,42 +58,42 @@ export class Channel {
     this.#world.run(MINUTE)
   }
 
-  play({ do: deed, after, until }: ChannelStep): void {
+  play({ do: action, after, until }: ChannelStep): void {
     const world = this.#world
-    if (deed !== undefined) {
-      this.#do(deed.split(' '))
+    if (action !== undefined) {
+      this.#do(action.split(' '))
       world.run(SECOND)
     }
     const [, count, unit = ''] = /^(\d+)([smh])$/.exec(after ?? '') ?? []
     if (count !== undefined) world.run(Number(count) * (units[unit] ?? NaN))
     const [name = '', state] = until?.split(' ') ?? []
-    if (state !== undefined) world.run(patienceMs, () => this.stateOf(name) === state)
+    if (state !== undefined) world.run(timeoutMs, () => this.stateOf(name) === state)
   }
 
-  /** Where a release is for the first node: a phase of its run, or that it waits, or has ended. */
+  /** A release's state on the first node: its rollout phase, `queued` or `ended`. */
   stateOf(name: string): string {
     const node = this.#world.nodes[0]!
     const input = this.#world.inputOf(node)
     const hex = toHex(this.#idOf(name))
-    const facts = releasesOf(input.believed, 'stable').find((one) => one.hex === hex)
+    const facts = releasesOf(input.believed, 'stable').find((release) => release.hex === hex)
     if (facts === undefined) return 'unknown'
     const status = statusOf(input, facts)
     if (status === 'ended') return status
     return input.memory.runs[hex]?.phase ?? (status === 'new' ? 'queued' : status)
   }
 
-  #do([verb = '', name = '', , next = '']: readonly string[]): void {
+  #do([command = '', name = '', , next = '']: readonly string[]): void {
     const world = this.#world
     const seq = 2 + this.#names.size
-    if (verb === 'release') this.#names.set(name, world.release(seq, policy))
-    else if (verb === 'supersede') {
+    if (command === 'release') this.#names.set(name, world.release(seq, policy))
+    else if (command === 'supersede') {
       this.#names.set(next, world.release(seq, policy, { supersedes: this.#idOf(name) }))
-    } else if (verb === 'abort') world.control(this.#idOf(name), { action: 'abort' })
-    else if (verb === 'resume') world.control(this.#idOf(name), { action: 'resume', resume: 1 })
-    else if (verb === 'mend') this.#crashes.delete(name)
-    else if (verb === 'mute' || verb === 'speak') {
-      for (const node of world.nodes) node.mute = verb === 'mute'
-    } else throw new Error(`no story knows how to "${verb}"`)
+    } else if (command === 'abort') world.control(this.#idOf(name), { action: 'abort' })
+    else if (command === 'resume') world.control(this.#idOf(name), { action: 'resume', resume: 1 })
+    else if (command === 'mend') this.#crashes.delete(name)
+    else if (command === 'mute' || command === 'speak') {
+      for (const node of world.nodes) node.mute = command === 'mute'
+    } else throw new Error(`unknown scenario action "${command}"`)
   }
 
   #idOf(name: string): Bytes {

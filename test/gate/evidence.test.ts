@@ -1,4 +1,4 @@
-// What the fold makes of late failures, of one platform alone, and of those a hold calls up.
+// Tests evidence aggregation: late failures, per-platform failures and reserve reporters.
 import test from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
@@ -19,7 +19,7 @@ import { keyOf } from '../../lib/sim/fleet.ts'
 
 const nodes = 8_000
 
-function open(policy: Policy) {
+function setup(policy: Policy) {
   const network = foundNetwork(new SimDice(3), policy)
   const seat = { issuedMs: network.seatedMs, operator: 'one', lag: 0 } as const
   const pool = new Pool(network.believed, { verify: () => true, seatOf: () => seat })
@@ -27,7 +27,7 @@ function open(policy: Policy) {
   const rollout = pool.rollout(hex)!
   const salt = alloc(32).fill(7)
   const keys = Array.from({ length: nodes }, (_, i) => keyOf(salt, i))
-  const say = (key: Bytes, { stage, seq, fails = false, stratum = 0 }: Said) => {
+  const say = (key: Bytes, { stage, seq, fails = false, stratum = 0 }: ReportOptions) => {
     const arm = armOn(rollout, stage, key)!
     const enrol = { arm, stratum, dataMask: 0 }
     const result = fails ? ('fail' as const) : ('ok' as const)
@@ -50,7 +50,7 @@ function open(policy: Policy) {
   return { pool, hex, rollout, say, drawn }
 }
 
-interface Said {
+interface ReportOptions {
   readonly stage: number
   readonly seq: number
   readonly fails?: boolean
@@ -62,20 +62,20 @@ function armOn(rollout: Rollout, stage: number, key: Bytes) {
   return armOf(rollout.bands, stage, { u, who: 0, lag: 0 })
 }
 
-test('treated who all fail after the ages of the bake halt, though no control said more', (t) => {
-  const { pool, hex, rollout, say, drawn } = open(compilePlan('standard', { nodes }))
+test('failures after the bake halt the rollout without new control reports', (t) => {
+  const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const treated = drawn(1, 'treated')
   const controls = drawn(1, 'control')
   for (const key of [...treated, ...controls]) say(key, { stage: 1, seq: 4 })
   const before = judge(pool.fold(hex), rollout)
-  t.ok(before.haltLg < thresholds(rollout).hold, 'four hours are well')
+  t.ok(before.haltLg < thresholds(rollout).hold, 'healthy for four hours')
   for (const key of treated.slice(0, 12)) say(key, { stage: 1, seq: 5, fails: true })
   const after = judge(pool.fold(hex), rollout)
   t.ok(after.haltLg >= thresholds(rollout).halt, `E ${toE(after.crashLg)} before a day has passed`)
 })
 
-test('a control whose own stage has opened may have switched: it counts with what it said', (t) => {
-  const { pool, hex, rollout, say, drawn } = open(compilePlan('standard', { nodes }))
+test('a control counts only up to its last report once its own stage opens', (t) => {
+  const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   for (const key of [...drawn(1, 'treated'), ...drawn(1, 'control')]) say(key, { stage: 1, seq: 4 })
   const [first] = drawn(1, 'treated')
   say(first!, { stage: 1, seq: 5, fails: true })
@@ -88,18 +88,18 @@ test('a control whose own stage has opened may have switched: it counts with wha
     return stageOf(rollout.bands, { u, who: 0, lag: 0 }) === 2
   })
   t.ok(gone.length > 5, `${gone.length} controls of stage 1 move in stage 2`)
-  t.ok(all - late().nC > 0 && all - late().nC <= gone.length, 'they leave, and nobody else')
+  t.ok(all - late().nC > 0 && all - late().nC <= gone.length, 'only those controls are dropped')
 })
 
 test('a crash on one platform of two is not diluted by the other', (t) => {
   const two = [0, 16]
   const policy = compilePlan('standard', { nodes })
-  const { pool, hex, rollout, say, drawn } = open(policy)
+  const { pool, hex, rollout, say, drawn } = setup(policy)
   t.is(rollout.platforms.length, 1)
   for (const stratum of two) {
     const key = drawn(1, 'treated')[stratum]!
     const answer = say(key, { stage: 1, seq: 0, stratum })
-    t.is(answer, stratum === 0 ? 'accepted' : 'ignored', 'a platform nobody has a tree for')
+    t.is(answer, stratum === 0 ? 'accepted' : 'ignored', 'a platform without an artifact')
   }
   const fold = pool.fold(hex)
   const block = { stage: 1, checkpoint: 0, y: 4, nT: 100, nC: 300 }
@@ -116,8 +116,8 @@ test('a crash on one platform of two is not diluted by the other', (t) => {
   t.ok(apart.crashLg > mixed.crashLg, `${toE(apart.crashLg)} apart, ${toE(mixed.crashLg)} together`)
 })
 
-test('ranks that speak only when called up count only once one of them has spoken', (t) => {
-  const { pool, hex, rollout, say, drawn } = open(compilePlan('standard', { nodes }))
+test('reserve reporters count only after one of them reports', (t) => {
+  const { pool, hex, rollout, say, drawn } = setup(compilePlan('standard', { nodes }))
   const band = rollout.bands.list[0]!
   t.is(band.moreT, 2 * band.kT)
   const byRank = (key: Bytes) => reporterRank(rollout.lottery, 1, key)
@@ -126,27 +126,27 @@ test('ranks that speak only when called up count only once one of them has spoke
   )
   const first = all.filter((key) => byRank(key) < band.lineT)
   for (const key of first) say(key, { stage: 1, seq: 0 })
-  t.is(pool.fold(hex).n, Math.min(band.kT, first.length), 'the k that were signed')
+  t.is(pool.fold(hex).n, Math.min(band.kT, first.length), 'the planned k reporters')
   const [called] = all.filter((key) => byRank(key) >= band.lineT)
-  t.ok(called !== undefined, 'there is more to call up')
+  t.ok(called !== undefined, 'a reserve reporter exists')
   say(called!, { stage: 1, seq: 0 })
-  t.is(pool.fold(hex).n, first.length + 1, 'now everybody who is here')
+  t.is(pool.fold(hex).n, first.length + 1, 'all reporters count')
 })
 
-test('the plan of doubled reporters keeps within what a node holds', (t) => {
+test('doubling the reporters stays within the evidence limits', (t) => {
   for (const [plan, size] of [
     ['standard', 2_000],
     ['standard', 1_000_000],
     ['short', 1_000]
   ] as const) {
-    const { list } = open(compilePlan(plan, { nodes: size })).rollout.bands
+    const { list } = setup(compilePlan(plan, { nodes: size })).rollout.bands
     for (const { moreT, moreC } of list) t.ok(moreT + moreC <= 3_200)
     const all = list.reduce((sum, { moreT, moreC }) => sum + moreT + moreC, 0)
     t.ok(all <= 21_600, `${plan} of ${size}: ${all}`)
   }
 })
 
-test('liars: at least one failure is believed away, then a hundredth, rounded down', (t) => {
+test('the liar budget is 1 % of reports, rounded down, and at least one', (t) => {
   const cases = [
     [1, 1],
     [100, 1],
@@ -156,7 +156,7 @@ test('liars: at least one failure is believed away, then a hundredth, rounded do
     [400, 4],
     [3_400, 34]
   ] as const
-  for (const [n, want] of cases) t.is(liarBudget(99, n, 10_000), want, `${n} reports`)
-  t.is(liarBudget(1, 3_400, 10_000), 1, 'never more than there are')
-  t.is(liarBudget(9, 3_400, 0), 0, 'none where the policy says so')
+  for (const [n, expected] of cases) t.is(liarBudget(99, n, 10_000), expected, `${n} reports`)
+  t.is(liarBudget(1, 3_400, 10_000), 1, 'capped at the failure count')
+  t.is(liarBudget(9, 3_400, 0), 0, 'zero when disabled by policy')
 })

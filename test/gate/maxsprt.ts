@@ -12,21 +12,21 @@ export function maxSprt(time: number, alpha: number): number {
 
 /** P(reject by `time`): for each count the last time at which it rejects, convolved between. */
 function rejects(time: number, bound: number): number {
-  let law = [1]
+  let distribution = [1]
   let at = 0
   let out = 0
   for (let count = 1; at < time; count++) {
     const until = Math.min(time, lastTime(count, bound))
     if (until <= at) {
-      // so few events reject at no time that is still to come
-      const gone = law.slice(count).reduce((all, p) => all + p, 0)
+      // This count can no longer cause a rejection at a later time.
+      const gone = distribution.slice(count).reduce((all, p) => all + p, 0)
       out += gone
-      law = law.slice(0, count)
+      distribution = distribution.slice(0, count)
       continue
     }
-    law = convolved(law, until - at, count)
-    const kept = law.reduce((all, p) => all + p, 0)
-    out = 1 - kept
+    distribution = convolved(distribution, until - at, count)
+    const remaining = distribution.reduce((all, p) => all + p, 0)
+    out = 1 - remaining
     at = until
   }
   return out
@@ -44,13 +44,13 @@ function lastTime(count: number, bound: number): number {
   return low
 }
 
-/** Poisson increments over `span`, the mass below `count` kept. */
-function convolved(law: readonly number[], span: number, count: number): number[] {
+/** Convolves with Poisson increments over `span`, keeping the mass below `count`. */
+function convolved(distribution: readonly number[], span: number, count: number): number[] {
   const steps = [Math.exp(-span)]
   for (let k = 1; k < count; k++) steps.push(((steps[k - 1] ?? 0) * span) / k)
   return Array.from({ length: count }, (_, n) => {
     let sum = 0
-    for (let k = 0; k <= n; k++) sum += (law[n - k] ?? 0) * (steps[k] ?? 0)
+    for (let k = 0; k <= n; k++) sum += (distribution[n - k] ?? 0) * (steps[k] ?? 0)
     return sum
   })
 }

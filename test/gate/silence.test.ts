@@ -1,4 +1,4 @@
-// Absence holds and never halts; one in a hundred that stays away on purpose does not even hold.
+// Missing reports can hold a rollout but never halt it. Up to 1 % silence is tolerated.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -7,21 +7,21 @@ import { holdLg, judge, thresholds } from '../../lib/rollout/gate/judge.ts'
 import { SimDice } from '../../lib/sim/dice.ts'
 import { foundNetwork } from '../../lib/sim/network.ts'
 
-test('S62 silence is compared with the controls, and one in a hundred is believed away', (t) => {
+test('S62 silence is compared with the controls, and 1 % is discounted', (t) => {
   const network = foundNetwork(new SimDice(3), compilePlan('standard', { nodes: 20_000 }))
   const pool = new Pool(network.believed, { verify: () => true })
   const hex = toHex(network.release)
   const rollout = pool.rollout(hex)!
   const { hold, halt } = thresholds(rollout)
-  const sees = (n: number, treated: number, controls: number) => {
+  const isHeld = (n: number, treated: number, controls: number) => {
     const silence = () => ({ treated, controls })
     const fold = { ...pool.fold(hex), n, controlsEnrolled: 3 * n, silence }
     t.ok(judge(fold, rollout).haltLg < halt, 'it never halts')
     return holdLg(fold, rollout, 0) >= hold
   }
-  t.absent(sees(200, 2, 0), 'two of the first two hundred')
-  t.absent(sees(3_400, 34, 0), 'one in a hundred of a whole rollout')
-  t.ok(sees(3_400, 136, 0), 'one in twenty-five of it')
-  t.ok(sees(200, 14, 0), 'fourteen of the first two hundred')
-  t.absent(sees(3_400, 340, 1_020), 'as many controls are gone')
+  t.absent(isHeld(200, 2, 0), 'two of the first two hundred')
+  t.absent(isHeld(3_400, 34, 0), 'one in a hundred of a whole rollout')
+  t.ok(isHeld(3_400, 136, 0), 'one in twenty-five of it')
+  t.ok(isHeld(200, 14, 0), 'fourteen of the first two hundred')
+  t.absent(isHeld(3_400, 340, 1_020), 'controls are equally silent')
 })

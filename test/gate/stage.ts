@@ -1,3 +1,4 @@
+/** Runs the scenarios in fixtures/stories/staged.json against the rollout state machine. */
 import { toHex } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { PoolView } from '../../lib/crowd/pool-view.ts'
@@ -18,7 +19,7 @@ import { simEpochMs, foundNetwork } from '../../lib/sim/network.ts'
 /** Counts of one stage: treated, controls, treated failed, controls failed, treated done. */
 export type Counts = readonly [number, number, number, number, number]
 
-/** What a node sees from a step on, until another step says otherwise. */
+/** The node's observations. Each persists until a later step overrides it. */
 export interface Sight {
   readonly stages?: Readonly<Record<string, Counts>>
   readonly silent?: number
@@ -32,17 +33,17 @@ export interface Sight {
   readonly paused?: boolean
   readonly braked?: boolean
   readonly widenTo?: number
-  /** Treated with this many failed tries, for plans in which every node is looked at. */
+  /** A treated node's failed tries, for plans that evaluate every node. */
   readonly tries?: number
-  /** Controls with this many failed tries. */
+  /** A control node's failed tries. */
   readonly controlTries?: number
-  /** The one that went alone is well at the second age. */
+  /** The solo canary is healthy at the second checkpoint. */
   readonly soloOk?: boolean
   readonly skewMs?: number
 }
 
 export interface Step extends Sight {
-  /** Since the release, like "6h". */
+  /** Time since the release, such as "6h". */
   readonly at: string
   readonly is: Run['phase']
   readonly stage?: number
@@ -78,30 +79,30 @@ function policyOf({ nodes, plan, file }: Story): Policy {
   return compilePlan(plan ?? 'standard', { nodes })
 }
 
-/** Plays a story on the state machine alone: evidence is counts, and time is what a step says. */
-export function playStory(story: Story): readonly Run[] {
-  const policy = policyOf(story)
+/** Returns the run state after each step, using fake evidence counts and the step's time. */
+export function playStory(scenario: Story): readonly Run[] {
+  const policy = policyOf(scenario)
   const network = foundNetwork(new SimDice(1), policy)
   const hex = toHex(network.release)
   const pool = new Pool(network.believed)
-  const facts = releasesOf(network.believed, 'stable').find((one) => one.hex === hex)!
-  let run: Run = { ...newRun(0, simEpochMs), away: story.away === true }
-  let sight: Sight = { settled: true, coverage: 100, census: [0, 0] }
-  return story.steps.map((step) => {
-    sight = { ...sight, ...step, stages: { ...sight.stages, ...step.stages } }
+  const facts = releasesOf(network.believed, 'stable').find((release) => release.hex === hex)!
+  let run: Run = { ...newRun(0, simEpochMs), away: scenario.away === true }
+  let observed: Sight = { settled: true, coverage: 100, census: [0, 0] }
+  return scenario.steps.map((step) => {
+    observed = { ...observed, ...step, stages: { ...observed.stages, ...step.stages } }
     const nowMs = simEpochMs + timeMs(step.at)
-    const scene: Scene = {
-      input: inputOf({ story, sight, nowMs, pool, network }),
-      facts: { ...facts, paused: sight.paused === true, widenTo: sight.widenTo ?? 0 },
+    const context: Scene = {
+      input: inputOf({ story: scenario, sight: observed, nowMs, pool, network }),
+      facts: { ...facts, paused: observed.paused === true, widenTo: observed.widenTo ?? 0 },
       alarm: new Alarm(nowMs)
     }
-    const adopted = adopt(scene, run)
-    run = adopted === run ? advance(scene, run) : adopted
+    const adopted = adopt(context, run)
+    run = adopted === run ? advance(context, run) : adopted
     return run
   })
 }
 
-interface Play {
+interface StepContext {
   readonly story: Story
   readonly sight: Sight
   readonly nowMs: number
@@ -109,15 +110,15 @@ interface Play {
   readonly network: ReturnType<typeof foundNetwork>
 }
 
-function inputOf({ story, sight, nowMs, pool, network }: Play): DecideInput {
-  const open = story.open === true
-  const fold = foldOf(sight)
-  const [before, nodes] = sight.census ?? [0, 0]
+function inputOf({ story: scenario, sight: observed, nowMs, pool, network }: StepContext): DecideInput {
+  const open = scenario.open === true
+  const fold = fakeFold(observed)
+  const [before, nodes] = observed.census ?? [0, 0]
   const view: PoolView = {
     rollout: (hex) => rolloutsOf(network.believed).get(hex) ?? null,
     fold: () => fold,
-    reporters: () => reportersOf(sight),
-    verdicts: () => (sight.verdict ? { ...sight.verdict, voters: 64 } : { tag: 'none', voters: 0 }),
+    reporters: () => fakeReporters(observed),
+    verdicts: () => (observed.verdict ? { ...observed.verdict, voters: 64 } : { tag: 'none', voters: 0 }),
     members: () => [],
     census: () => ({ ...pool.census(nowMs), nodes, before }),
     isOpen: open,
@@ -129,7 +130,7 @@ function inputOf({ story, sight, nowMs, pool, network }: Play): DecideInput {
     lacksVerdict: () => false,
     brakes: (hex) => ({
       ...pool.brakes(hex, nowMs),
-      ...(sight.braked === true ? { active: [], untilMs: nowMs + HOUR } : {})
+      ...(observed.braked === true ? { active: [], untilMs: nowMs + HOUR } : {})
     }),
     attestations: (hex, index) => pool.attestations(hex, index, nowMs),
     freshness: () => pool.freshness(nowMs),
@@ -165,16 +166,16 @@ function inputOf({ story, sight, nowMs, pool, network }: Play): DecideInput {
     },
     network: {
       peers: 9,
-      settledSince: () => sight.settled === true,
-      coverage: () => (sight.coverage ?? 100) * 10_000,
-      clockSkewMs: sight.skewMs ?? null,
+      settledSince: () => observed.settled === true,
+      coverage: () => (observed.coverage ?? 100) * 10_000,
+      clockSkewMs: observed.skewMs ?? null,
       trustSettled: true
     },
     memory: emptyMemory
   }
 }
 
-function foldOf({ stages = {}, silent = 0 }: Sight): Fold {
+function fakeFold({ stages = {}, silent = 0 }: Sight): Fold {
   const list = Object.entries(stages).map(([stage, counts]) => ({ stage: Number(stage), counts }))
   const sum = (at: number) => list.reduce((all, { counts }) => all + (counts[at] ?? 0), 0)
   const byStage: Fold['stages'][number][] = []
@@ -205,7 +206,7 @@ function foldOf({ stages = {}, silent = 0 }: Sight): Fold {
   }
 }
 
-function reportersOf({
+function fakeReporters({
   tries = 0,
   controlTries = 0,
   soloOk

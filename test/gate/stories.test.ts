@@ -1,15 +1,15 @@
-// Every edge of the state machine as a story of a few lines: what a node sees, and where it is.
+// Covers every rollout state transition with the scenarios in fixtures/stories.
 import test from 'brittle'
 import { readFileSync } from 'node:fs'
 import { Channel, type ChannelStory } from './channel.ts'
 import { playStory, type Story } from './stage.ts'
 
 const read = (name: string): unknown => JSON.parse(readFileSync(`fixtures/stories/${name}`, 'utf8'))
-/** One rollout by what a node sees of it; and releases of one channel on a whole fleet. */
-const stories = read('staged.json') as readonly Story[]
+/** Single-rollout scenarios on one node; `channels` has multi-release scenarios on a fleet. */
+const scenarios = read('staged.json') as readonly Story[]
 const channels = read('channel.json') as readonly ChannelStory[]
 
-/** Edges of docs/gate.md §8 as `from > to`; each is on the way of at least one story. */
+/** State transitions as `from > to`. Each must occur in at least one scenario. */
 const edges = [
   'waiting > waiting',
   'waiting > shadow',
@@ -47,13 +47,13 @@ const edges = [
   'stalled > waiting'
 ]
 
-const walked = new Set<string>()
+const covered = new Set<string>()
 
-for (const story of stories) {
-  test(story.story, (t) => {
-    const runs = playStory(story)
+for (const scenario of scenarios) {
+  test(scenario.story, (t) => {
+    const runs = playStory(scenario)
     let from: string = 'waiting'
-    story.steps.forEach((step, i) => {
+    scenario.steps.forEach((step, i) => {
       const run = runs[i]!
       t.is(run.phase, step.is, `at ${step.at}`)
       if (step.stage !== undefined) t.is(run.stage, step.stage, `stage at ${step.at}`)
@@ -63,30 +63,30 @@ for (const story of stories) {
       if (step.solo !== undefined) t.is(run.solo, step.solo)
       if (step.stood !== undefined) t.is(run.stood !== null, step.stood, `stood at ${step.at}`)
       if (step.haltStage !== undefined) t.is(run.haltStage, step.haltStage)
-      walked.add(`${from} > ${run.phase}`)
+      covered.add(`${from} > ${run.phase}`)
       from = run.phase
     })
   })
 }
 
-for (const story of channels) {
-  test(story.story, (t) => {
-    const channel = new Channel(story)
+for (const scenario of channels) {
+  test(scenario.story, (t) => {
+    const channel = new Channel(scenario)
     const before = new Map<string, string>()
-    for (const step of story.steps) {
+    for (const step of scenario.steps) {
       channel.play(step)
-      for (const [name, want] of Object.entries(step.is)) {
-        const is = channel.stateOf(name)
-        t.is(is, want, `${name} after ${JSON.stringify(step.do ?? step.after ?? step.until)}`)
-        walked.add(`${before.get(name) ?? 'new'} > ${is}`)
-        before.set(name, is)
+      for (const [name, expected] of Object.entries(step.is)) {
+        const actual = channel.stateOf(name)
+        t.is(actual, expected, `${name} after ${JSON.stringify(step.do ?? step.after ?? step.until)}`)
+        covered.add(`${before.get(name) ?? 'new'} > ${actual}`)
+        before.set(name, actual)
       }
     }
   })
 }
 
-test('the stories walk every edge that docs/gate.md names', (t) => {
-  const missing = edges.filter((edge) => !walked.has(edge))
+test('the scenarios cover every state transition', (t) => {
+  const missing = edges.filter((edge) => !covered.has(edge))
   t.alike(missing, [])
-  t.ok(stories.length >= 20, `${stories.length} stories`)
+  t.ok(scenarios.length >= 20, `${scenarios.length} scenarios`)
 })

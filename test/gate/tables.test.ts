@@ -1,4 +1,4 @@
-// Fixed thresholds as others have them, and numbers that are none: at, just above, just below.
+// Tests fixed stop thresholds against the boundary rules of other tools, and their validation.
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import {
@@ -19,14 +19,14 @@ const share = (percent: number, minSample = 1): ExtraStop => ({
   count: null,
   minSample
 })
-const count = (most: number): ExtraStop => ({
+const count = (max: number): ExtraStop => ({
   what: 'failed',
   sharePpm: null,
-  count: most,
+  count: max,
   minSample: 1
 })
 
-test('hawkBit: errors / total > threshold, strictly; of nobody nothing is too much', (t) => {
+test('hawkBit: errors / total must exceed the threshold; an empty sample never does', (t) => {
   const cases: readonly (readonly [number, number, number, boolean])[] = [
     [50, 5, 10, false],
     [50, 6, 10, true],
@@ -46,19 +46,19 @@ test('hawkBit: errors / total > threshold, strictly; of nobody nothing is too mu
     [1, 1, 100, false],
     [1, 1, 101, false]
   ]
-  for (const [percent, bad, of, want] of cases) {
-    t.is(isPassed(share(percent), { bad, of }), want, `${bad} of ${of} at ${percent} %`)
+  for (const [percent, bad, of, expected] of cases) {
+    t.is(isPassed(share(percent), { bad, of }), expected, `${bad} of ${of} at ${percent} %`)
   }
 })
 
-test('AWS: nothing is judged below the smallest number of executed things', (t) => {
+test('AWS: a threshold does not apply below the minimum sample size', (t) => {
   t.absent(isPassed(share(20, 10), { bad: 9, of: 9 }), 'just below')
   t.ok(isPassed(share(20, 10), { bad: 3, of: 10 }), 'at the number, above the share')
   t.absent(isPassed(share(20, 10), { bad: 2, of: 10 }), 'at the share')
   t.ok(isPassed(share(20, 10), { bad: 3, of: 11 }), 'just above')
 })
 
-test('Argo: a limit is passed by more than so many; a limit of 0 by the first', (t) => {
+test('Argo: the failure count must exceed the limit', (t) => {
   for (const limit of [0, 1, 3, 4]) {
     t.absent(isPassed(count(limit), { bad: limit, of: 100 }), `${limit} at ${limit}`)
     t.ok(isPassed(count(limit), { bad: limit + 1, of: 100 }), `${limit + 1} above ${limit}`)
@@ -66,7 +66,7 @@ test('Argo: a limit is passed by more than so many; a limit of 0 by the first', 
   }
 })
 
-test('what a file writes comes back from the bytes, and holds and reads the same', (t) => {
+test('metrics and stop thresholds survive policy encoding', (t) => {
   const file = {
     plan: 'standard',
     gate: {
@@ -81,21 +81,21 @@ test('what a file writes comes back from the bytes, and holds and reads the same
     ]
   }
   const { policy } = readPolicyFile(file, { nodes: 20_000 })
-  const back = decodePolicy(encodePolicy(policy))
-  t.alike(metricsOf(back), [
+  const decoded = decodePolicy(encodePolicy(policy))
+  t.alike(metricsOf(decoded), [
     { name: 'p95', kind: 'latency', margin: 50, bad: 'up', denMin: 100 },
     { name: 'queue', kind: 'number', margin: 100, bad: 'down', denMin: 100 }
   ])
-  t.alike(stopsOf(back), [
+  t.alike(stopsOf(decoded), [
     { what: 'failed', sharePpm: 5_000, count: null, minSample: 200 },
     { what: 'silent', sharePpm: null, count: 12, minSample: 1 }
   ])
-  checkPolicy(back)
-  t.pass('and its own check accepts it')
+  checkPolicy(decoded)
+  t.pass('checkPolicy accepts it')
 })
 
-test('S57 no number, no share or no known word in metrics and thresholds is refused', (t) => {
-  const bads: readonly (readonly [object, string])[] = [
+test('S57 invalid metric and threshold settings are rejected with their path', (t) => {
+  const invalid: readonly (readonly [object, string])[] = [
     [{ extraStop: [{ share: NaN }] }, 'extraStop[0].share'],
     [{ extraStop: [{ share: 0.1 }] }, 'extraStop[0].share'],
     [{ extraStop: [{ share: 150 }] }, 'extraStop[0].share'],
@@ -121,10 +121,10 @@ test('S57 no number, no share or no known word in metrics and thresholds is refu
     [{ gate: { treated: NaN } }, 'gate.treated'],
     [{ holdBack: NaN }, 'holdBack']
   ]
-  for (const [file, path] of bads) {
+  for (const [file, path] of invalid) {
     try {
       readPolicyFile({ plan: 'standard', ...file }, { nodes: 20_000 })
-      t.fail(`${path} was taken`)
+      t.fail(`${path} was accepted`)
     } catch (error) {
       t.ok(isOtaError(error, 'POLICY_INVALID'), path)
       t.is(isOtaError(error) ? error.facts['path'] : null, path)
@@ -132,10 +132,10 @@ test('S57 no number, no share or no known word in metrics and thresholds is refu
   }
 })
 
-test('S57 signed bytes of metrics or thresholds that cannot be read hold everybody', (t) => {
+test('S57 malformed metric or threshold extensions invalidate the policy', (t) => {
   const policy = compilePlan('standard', { nodes: 20_000 })
   const stop = withExtras(policy, { metrics: [], stops: [share(5)] }).ext[0]!
-  const bads = [
+  const invalid = [
     { tag: 1, bytes: new Uint8Array(0) },
     { tag: 1, bytes: Uint8Array.of(1) },
     { tag: 1, bytes: Uint8Array.of(6) },
@@ -144,7 +144,7 @@ test('S57 signed bytes of metrics or thresholds that cannot be read hold everybo
     { tag: 2, bytes: Uint8Array.of(9, ...stop.bytes.slice(1)) },
     { tag: 3, bytes: Uint8Array.of(1) }
   ]
-  for (const ext of bads) {
+  for (const ext of invalid) {
     try {
       checkPolicy({ ...policy, ext: [ext] })
       t.fail(`tag ${ext.tag} of ${ext.bytes.byteLength} bytes was taken`)
@@ -154,7 +154,7 @@ test('S57 signed bytes of metrics or thresholds that cannot be read hold everybo
   }
 })
 
-test('S69 a release that fixes another moves its nodes first, within the same bounds', (t) => {
+test('S69 a fix release upgrades affected nodes first, within the same bounds', (t) => {
   for (const nodes of [60, 2_500, 20_000]) {
     const plan = nodes < 2_000 ? 'short' : 'standard'
     const fixed = withFixes(compilePlan(plan, { nodes }))
@@ -169,6 +169,6 @@ test('S69 a release that fixes another moves its nodes first, within the same bo
     )
     const { policy } = readPolicyFile({ plan, fixes: 'abc' }, { nodes })
     t.alike(policy.plan.stages, fixed.plan.stages, 'a file that names it compiles the same')
-    t.alike(withFixes(fixed), fixed, 'twice is once')
+    t.alike(withFixes(fixed), fixed, 'idempotent')
   }
 })

@@ -1,4 +1,4 @@
-// Ways to fool a gate, planted: who is left out, what is shown, what is hidden.
+// Tests the gate against cherry-picked, withheld and reordered evidence.
 import test from 'brittle'
 import { assert, property, shuffledSubarray, subarray } from 'fast-check'
 import { toHex } from '../../lib/base/bytes.ts'
@@ -12,35 +12,35 @@ import { simEpochMs } from '../../lib/sim/network.ts'
 import { Upswell } from '../bench/gate/judges.ts'
 import { patient, seedFor, worldOf } from '../sim/fleets.ts'
 
-/** Everything a fleet of 1,000 said about a good release, of which some fail anyway. */
+/** Collects the reports of 1,000 nodes on a good release with background failures. */
 function goodRelease(seed: number, basePpm = 50_000) {
-  const heard: Evidence[] = []
+  const collected: Evidence[] = []
   const world = worldOf({
     seed,
     nodes: 1_000,
     basePpm,
     limitMs: 6 * 3_600_000,
-    onSaid: (evidence) => heard.push(evidence)
+    onSaid: (evidence) => collected.push(evidence)
   })
   world.run()
   const { believed, release, seatedMs } = world.network
   const hex = toHex(release)
   const seat = { issuedMs: seatedMs, operator: 'fleet', lag: 0 } as const
   const open = () => new Pool(believed, { verify: () => true, seatOf: () => seat })
-  const reports = heard.filter(({ body }) => body.tag === 'enrol' || body.tag === 'outcome')
+  const reports = collected.filter(({ body }) => body.tag === 'enrol' || body.tag === 'outcome')
   return { reports, open, hex }
 }
 
-type Told = ReturnType<typeof goodRelease>
+type Recording = ReturnType<typeof goodRelease>
 
-function foldOf({ open, hex }: Told, list: readonly Evidence[]): { pool: Pool; fold: Fold } {
+function foldOf({ open, hex }: Recording, list: readonly Evidence[]): { pool: Pool; fold: Fold } {
   const pool = open()
   for (const evidence of list) pool.add(evidence, simEpochMs + 12 * 3_600_000)
   return { pool, fold: pool.fold(hex) }
 }
 
-function crosses(told: Told, { pool, fold }: { pool: Pool; fold: Fold }): boolean {
-  const rollout = pool.rollout(told.hex)!
+function wouldHalt(recording: Recording, { pool, fold }: { pool: Pool; fold: Fold }): boolean {
+  const rollout = pool.rollout(recording.hex)!
   return judge(fold, rollout).haltLg >= thresholds(rollout).halt
 }
 
@@ -49,43 +49,43 @@ const isTreated = ({ body }: Evidence) =>
   (body.tag === 'enrol' && body.enrol.arm === 'treated') ||
   (body.tag === 'outcome' && body.outcome.arm === 'treated')
 
-test('a cherry-picked bundle is damning, and says nothing to who holds the rest', patient, (t) => {
-  const told = goodRelease(seedFor(21), 200_000)
-  const bad = new Set(told.reports.filter(fails).map(({ signer }) => toHex(signer)))
-  const picked = told.reports.filter((one) => isTreated(one) === bad.has(toHex(one.signer)))
-  t.ok(crosses(told, foldOf(told, picked)), 'treated who failed and controls who did not')
-  const own = foldOf(told, told.reports)
-  t.absent(crosses(told, own), 'the whole set does not cross')
+test('cherry-picked reports cannot halt a node that has the full set', patient, (t) => {
+  const recording = goodRelease(seedFor(21), 200_000)
+  const bad = new Set(recording.reports.filter(fails).map(({ signer }) => toHex(signer)))
+  const picked = recording.reports.filter((report) => isTreated(report) === bad.has(toHex(report.signer)))
+  t.ok(wouldHalt(recording, foldOf(recording, picked)), 'the picked reports alone would halt')
+  const own = foldOf(recording, recording.reports)
+  t.absent(wouldHalt(recording, own), 'the whole set does not cross')
   for (const evidence of picked) own.pool.add(evidence, simEpochMs + 12 * 3_600_000)
-  const union = { pool: own.pool, fold: own.pool.fold(told.hex) }
-  t.absent(crosses(told, union), 'nor does it with the bundle on top')
+  const union = { pool: own.pool, fold: own.pool.fold(recording.hex) }
+  t.absent(wouldHalt(recording, union), 'nor does it with the bundle on top')
 })
 
-test('hidden failing controls: nearly all of it is there, and it counts', patient, (t) => {
-  const told = goodRelease(seedFor(22))
-  const shown = told.reports.filter((one) => isTreated(one) || !fails(one))
-  const hidden = foldOf(told, shown)
-  const whole = foldOf(told, told.reports)
-  const share = shown.length / told.reports.length
+test('withheld control failures bias the gate until they arrive', patient, (t) => {
+  const recording = goodRelease(seedFor(22))
+  const shown = recording.reports.filter((report) => isTreated(report) || !fails(report))
+  const hidden = foldOf(recording, shown)
+  const whole = foldOf(recording, recording.reports)
+  const share = shown.length / recording.reports.length
   t.ok(share > 0.95, `${Math.round(share * 100)} % of the statements are shown`)
-  const lg = (it: typeof whole) => judge(it.fold, it.pool.rollout(told.hex)!).crashLg
+  const lg = (it: typeof whole) => judge(it.fold, it.pool.rollout(recording.hex)!).crashLg
   t.ok(lg(hidden) > lg(whole), 'hiding moves the evidence')
-  t.absent(crosses(told, whole), 'one round with an honest peer ends it')
-  for (const evidence of told.reports) hidden.pool.add(evidence, simEpochMs + 12 * 3_600_000)
-  const healed = { pool: hidden.pool, fold: hidden.pool.fold(told.hex) }
-  t.is(lg(healed), lg(whole), 'to the bit')
+  t.absent(wouldHalt(recording, whole), 'the full set does not halt')
+  for (const evidence of recording.reports) hidden.pool.add(evidence, simEpochMs + 12 * 3_600_000)
+  const healed = { pool: hidden.pool, fold: hidden.pool.fold(recording.hex) }
+  t.is(lg(healed), lg(whole), 'identical evidence')
 })
 
-test('any order, any repetition, a subset and then the union: the same bits', patient, (t) => {
-  const told = goodRelease(seedFor(23))
-  const some = told.reports.slice(0, 400)
-  const want = JSON.stringify(bits(foldOf(told, some).fold))
+test('aggregation is independent of order and duplicates', patient, (t) => {
+  const recording = goodRelease(seedFor(23))
+  const some = recording.reports.slice(0, 400)
+  const expected = JSON.stringify(bits(foldOf(recording, some).fold))
   const order = shuffledSubarray(some, { minLength: some.length })
   const again = subarray(some)
   const holds = property(order, again, again, (list, first, twice) => {
-    const pool = told.open()
-    for (const one of [...first, ...list, ...twice]) pool.add(one, simEpochMs + 12 * 3_600_000)
-    return JSON.stringify(bits(pool.fold(told.hex))) === want
+    const pool = recording.open()
+    for (const report of [...first, ...list, ...twice]) pool.add(report, simEpochMs + 12 * 3_600_000)
+    return JSON.stringify(bits(pool.fold(recording.hex))) === expected
   })
   assert(holds, { numRuns: 40 })
   t.pass('forty orders')
@@ -95,45 +95,45 @@ function bits({ blocks, x, n, failed, done, strata, controlsEnrolled, ...rest }:
   return [blocks, x, n, failed, done, strata, controlsEnrolled, rest.distinctControls()]
 }
 
-test('nodes that are bad whatever they run, left out of controls alone, halt anything', (t) => {
+test('excluding flaky nodes from only the control arm causes false halts', (t) => {
   const runs = 60
   const halts = { both: 0, asymmetric: 0 }
   for (let seed = 1; seed <= runs; seed++) {
-    if (badNodes(seed, false)) halts.both++
-    if (badNodes(seed, true)) halts.asymmetric++
+    if (haltsWithFlakyNodes(seed, false)) halts.both++
+    if (haltsWithFlakyNodes(seed, true)) halts.asymmetric++
   }
   t.ok(halts.both <= 1, `observed again: ${halts.both} of ${runs} halted`)
   t.ok(halts.asymmetric > runs / 2, `left out of one arm: ${halts.asymmetric} of ${runs}`)
 })
 
-/** 3 % of the nodes fail nine windows of ten, the others one of five hundred, whatever runs. */
-function badNodes(seed: number, asymmetric: boolean): boolean {
+/** Returns whether the gate halts when 3 % of nodes fail 90 % of windows and the rest 0.2 %. */
+function haltsWithFlakyNodes(seed: number, asymmetric: boolean): boolean {
   const policy = compilePlan('standard', { nodes: 20_000 })
   const gate = new Upswell({ ...policy, gate: { ...policy.gate, rho0: 1_000 } }, (x) =>
     Math.min(0, x)
   )
-  const dice = new SimDice(seed)
-  const bad = Array.from({ length: 2_000 }, () => dice.next() < 0.03)
+  const random = new SimDice(seed)
+  const bad = Array.from({ length: 2_000 }, () => random.next() < 0.03)
   const failed = bad.map(() => false)
-  const hasFailed = (i: number) => dice.next() < (bad[i] === true ? 0.9 : 0.002)
+  const hasFailed = (i: number) => random.next() < (bad[i] === true ? 0.9 : 0.002)
   for (let stage = 0; stage < 18; stage++) {
     const from = stage * 100
-    const look = { x: 0, y: 0, nT: 0, nC: 0 }
+    const batch = { x: 0, y: 0, nT: 0, nC: 0 }
     for (let i = from; i < 2_000; i++) {
       const isOld = i >= from + 100
-      // whoever drops controls that failed before, and not treated ones, compares sick with well
+      // Dropping previously failed nodes from only one arm biases the comparison.
       if (isOld && asymmetric && failed[i] === true) continue
       const out = hasFailed(i)
       if (isOld) {
-        look.nC++
-        if (out) look.y++
+        batch.nC++
+        if (out) batch.y++
         if (out) failed[i] = true
       } else {
-        look.nT++
-        if (out) look.x++
+        batch.nT++
+        if (out) batch.x++
       }
     }
-    if (gate.hear(look) === 'halt') return true
+    if (gate.hear(batch) === 'halt') return true
   }
   return false
 }

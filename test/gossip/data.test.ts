@@ -1,3 +1,4 @@
+/** Tests the lifecycle and access control of TCP data connections. */
 import { connect, createServer, type AddressInfo, type Socket } from 'node:net'
 import test from 'brittle'
 import type { Clock } from '../../lib/base/ports.ts'
@@ -12,15 +13,14 @@ import { drivenClock } from '../feed/driven.ts'
 import { patient } from '../net/clocks.ts'
 import { pairOf, until } from '../net/world.ts'
 
-/** Data connections by themselves: who gets one, and who does not. */
 interface Closer {
   teardown(fn: () => unknown): void
 }
 
-interface End {
+interface Endpoint {
   readonly data: Data
   readonly pair: KeyPair
-  /** Where it told its last peer that it listens. */
+  /** The port most recently advertised. */
   port: number
   opened: number
   failed: number
@@ -28,7 +28,7 @@ interface End {
 
 const host = '127.0.0.1'
 
-async function makeEnd(t: Closer, name: string, clock: Clock = patient(20)): Promise<End> {
+async function createEndpoint(t: Closer, name: string, clock: Clock = patient(20)): Promise<Endpoint> {
   const pair = pairOf(name)
   const log = (_: string, facts: object = {}): void => {
     if ('open' in facts && facts.open === false) end.failed += 1
@@ -37,79 +37,79 @@ async function makeEnd(t: Closer, name: string, clock: Clock = patient(20)): Pro
     end.opened += 1
   }
   const data = new Data({ clock, log }, { host }, { pair: () => pair, opened })
-  const end: End = { data, pair, port: 0, opened: 0, failed: 0 }
+  const end: Endpoint = { data, pair, port: 0, opened: 0, failed: 0 }
   await data.listen()
   t.teardown(() => data.close())
   return end
 }
 
-/** `end` takes `other` for a peer of the swarm, and tells it its port. */
-function joins(end: End, other: Pick<End, 'pair'>): Peer {
+/** Registers `other` as a swarm peer of `end`, which then advertises its port. */
+function addPeer(end: Endpoint, other: Pick<Endpoint, 'pair'>): Peer {
   const send = (_: number, bytes: Uint8Array): void => {
     end.port = decodeData(bytes)
   }
-  // Cast: what a data connection needs to know of a peer.
+  // Cast: data connections use only these fields.
   const hello = { features: HELLO_FEATURE.data }
   const peer = { key: other.pair.key, host, label: '', hello, send } as unknown as Peer
   end.data.joined(peer)
   return peer
 }
 
-/** Two ends that are peers, and know where the other listens. */
-function meet(a: End, b: End): { readonly atA: Peer; readonly atB: Peer } {
-  const [atA, atB] = [joins(a, b), joins(b, a)]
+/** Makes two endpoints peers and exchanges their ports. */
+function introduce(a: Endpoint, b: Endpoint): { readonly atA: Peer; readonly atB: Peer } {
+  const [atA, atB] = [addPeer(a, b), addPeer(b, a)]
   a.data.told(atA, b.port)
   b.data.told(atB, a.port)
   return { atA, atB }
 }
 
-const onlyOf = ({ data }: End): DataStream | null => data.open[0]?.stream ?? null
+const firstStream = ({ data }: Endpoint): DataStream | null => data.open[0]?.stream ?? null
 
-test('a data connection is made when it is asked for, and ends with the peer', async (t) => {
-  const [a, b] = [await makeEnd(t, 'a'), await makeEnd(t, 'b')]
-  const { atA, atB } = meet(a, b)
-  t.is(a.data.to(atA), null, 'nobody waits for it')
-  await until('open at both ends', () => onlyOf(a) !== null && onlyOf(b) !== null)
-  t.is(a.data.to(atA), onlyOf(a))
-  t.is(b.data.to(atB), onlyOf(b), 'one for both directions')
+test('a data connection opens on demand and closes when the peer leaves', async (t) => {
+  const [a, b] = [await createEndpoint(t, 'a'), await createEndpoint(t, 'b')]
+  const { atA, atB } = introduce(a, b)
+  t.is(a.data.to(atA), null, 'the caller does not wait')
+  await until('open at both ends', () => firstStream(a) !== null && firstStream(b) !== null)
+  t.is(a.data.to(atA), firstStream(a))
+  t.is(b.data.to(atB), firstStream(b), 'one for both directions')
   a.data.left(atA)
-  await until('gone at the other end', () => onlyOf(b) === null)
+  await until('gone at the other end', () => firstStream(b) === null)
   t.is(a.data.open.length, 0)
 })
 
-test('one over which nothing goes is closed, and made again when it is asked for', async (t) => {
+test('an idle connection is closed and reopened on demand', async (t) => {
   const clock = drivenClock()
-  const [a, b] = [await makeEnd(t, 'a', clock), await makeEnd(t, 'b')]
-  const { atA } = meet(a, b)
+  const [a, b] = [await createEndpoint(t, 'a', clock), await createEndpoint(t, 'b')]
+  const { atA } = introduce(a, b)
   a.data.to(atA)
-  await until('open', () => onlyOf(a) !== null)
+  await until('open', () => firstStream(a) !== null)
   await clock.pass(MINUTE)
-  t.ok(onlyOf(a) !== null)
+  t.ok(firstStream(a) !== null)
   await clock.pass(MINUTE)
-  await until('closed', () => onlyOf(a) === null && onlyOf(b) === null)
+  await until('closed', () => firstStream(a) === null && firstStream(b) === null)
   a.data.to(atA)
-  await until('open again', () => onlyOf(a) !== null && onlyOf(b) !== null)
+  await until('open again', () => firstStream(a) !== null && firstStream(b) !== null)
   t.is(a.failed, 0)
 })
 
-test('of two that were dialled at once one stays', async (t) => {
-  const [a, b] = [await makeEnd(t, 'a'), await makeEnd(t, 'b')]
-  const { atA, atB } = meet(a, b)
+test('simultaneous dials leave one connection', async (t) => {
+  const [a, b] = [await createEndpoint(t, 'a'), await createEndpoint(t, 'b')]
+  const { atA, atB } = introduce(a, b)
   a.data.to(atA)
   b.data.to(atB)
-  const portsOf = (end: End, side: 'localPort' | 'remotePort'): number =>
-    (onlyOf(end) as unknown as { rawStream: Socket } | null)?.rawStream[side] ?? 0
+  const portsOf = (end: Endpoint, side: 'localPort' | 'remotePort'): number =>
+    (firstStream(end) as unknown as { rawStream: Socket } | null)?.rawStream[side] ?? 0
   await until('the same one at both ends', () => {
     return portsOf(a, 'localPort') !== 0 && portsOf(a, 'localPort') === portsOf(b, 'remotePort')
   })
-  t.is(onlyOf(a)!.destroyed, false)
+  t.is(firstStream(a)!.destroyed, false)
 })
 
-test('only who is a peer now gets one', async (t) => {
-  const [node, stranger] = [await makeEnd(t, 'node'), await makeEnd(t, 'stranger')]
+test('only current peers are accepted', async (t) => {
+  const [node, stranger] = [await createEndpoint(t, 'node'), await createEndpoint(t, 'stranger')]
   const friend = { pair: pairOf('friend') }
-  const atNode = joins(node, friend)
-  const atStranger = joins(stranger, node)
+  const atNode = addPeer(node, friend)
+  const atStranger = addPeer(stranger, node)
   stranger.data.told(atStranger, node.port)
   stranger.data.to(atStranger)
   await until('heard', () => stranger.opened === 1)
@@ -123,15 +123,15 @@ test('only who is a peer now gets one', async (t) => {
   t.is(node.opened, 0)
 })
 
-test('a port where nobody answers is left alone for a while', async (t) => {
+test('an unresponsive port is retried only after a backoff', async (t) => {
   const clock = drivenClock()
-  const node = await makeEnd(t, 'node', clock)
+  const node = await createEndpoint(t, 'node', clock)
   const sockets: Socket[] = []
   const mute = createServer((socket) => sockets.push(socket.on('error', () => undefined)))
   await new Promise<void>((resolve) => mute.listen(0, host, resolve))
   t.teardown(() => mute.close())
   t.teardown(() => sockets.forEach((socket) => socket.destroy()))
-  const peer = joins(node, { pair: pairOf('mute') })
+  const peer = addPeer(node, { pair: pairOf('mute') })
   node.data.told(peer, (mute.address() as AddressInfo).port)
   t.is(node.data.to(peer), null)
   await until('dialled', () => sockets.length === 1)
@@ -139,14 +139,14 @@ test('a port where nobody answers is left alone for a while', async (t) => {
   await until('given up', () => node.failed === 1)
   t.is(node.data.to(peer), null)
   await clock.pass(5 * MINUTE)
-  t.is(sockets.length, 1, 'once, whoever asks')
+  t.is(sockets.length, 1, 'dialled only once')
   node.data.to(peer)
   await until('dialled again', () => sockets.length === 2)
 })
 
-test('a flood of half-open ones keeps no peer out', async (t) => {
-  const [node, peer] = [await makeEnd(t, 'node'), await makeEnd(t, 'peer')]
-  const { atB } = meet(node, peer)
+test('a flood of half-open connections does not lock out peers', async (t) => {
+  const [node, peer] = [await createEndpoint(t, 'node'), await createEndpoint(t, 'peer')]
+  const { atB } = introduce(node, peer)
   const flood = { open: 0, closed: 0 }
   for (let i = 0; i < 300; i += 1) {
     const socket = connect({ host, port: node.port })
@@ -158,6 +158,6 @@ test('a flood of half-open ones keeps no peer out', async (t) => {
   await until('the flood is there', () => flood.open === 300)
   await until('all but a few are cut', () => flood.closed >= 300 - 32)
   peer.data.to(atB)
-  await until('the peer has its connection', () => onlyOf(node) !== null && onlyOf(peer) !== null)
+  await until('the peer has its connection', () => firstStream(node) !== null && firstStream(peer) !== null)
   t.pass()
 })

@@ -1,3 +1,4 @@
+/** Tests the encoding and strict decoding of gossip frames. */
 import { assert, nat, property, uint8Array } from 'fast-check'
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -10,14 +11,14 @@ import { decodeSums } from '../../lib/records/frames/walk.ts'
 
 import { samples, set } from './samples.ts'
 
-test('every frame has the bytes it was given and is read back whole', (t) => {
+test('every frame matches its test vector and round-trips', (t) => {
   for (const { name, bytes, again, golden } of samples) {
-    t.is(toHex(bytes), golden, `${name} as laid down`)
-    t.is(toHex(again(bytes)), golden, `${name} read and written again`)
+    t.is(toHex(bytes), golden, `${name} encodes`)
+    t.is(toHex(again(bytes)), golden, `${name} round-trips`)
   }
 })
 
-test('no frame is read from a part of itself, nor with a byte more', (t) => {
+test('truncated frames and trailing bytes are rejected', (t) => {
   for (const { name, bytes, again } of samples) {
     let refused = 0
     for (let size = 0; size < bytes.byteLength; size++) {
@@ -31,20 +32,20 @@ test('no frame is read from a part of itself, nor with a byte more', (t) => {
   }
 })
 
-test('a flipped bit is another frame or a coded refusal, never a crash', (t) => {
+test('a flipped bit yields another valid frame or an OtaError', (t) => {
   for (const { name, bytes, again } of samples) {
-    let looked = 0
+    let checked = 0
     for (let bit = 0; bit < bytes.byteLength * 8; bit++) {
-      const bent = bytes.slice()
-      bent[bit >> 3] = (bent[bit >> 3] ?? 0) ^ (1 << (bit & 7))
-      if (!refuses(() => again(bent)) && toHex(again(bent)) !== toHex(bent)) t.fail(name)
-      looked++
+      const flipped = bytes.slice()
+      flipped[bit >> 3] = (flipped[bit >> 3] ?? 0) ^ (1 << (bit & 7))
+      if (!refuses(() => again(flipped)) && toHex(again(flipped)) !== toHex(flipped)) t.fail(name)
+      checked++
     }
-    t.is(looked, bytes.byteLength * 8, `${name}: every bit flipped`)
+    t.is(checked, bytes.byteLength * 8, `${name}: every bit flipped`)
   }
 })
 
-test('any bytes are a frame with one encoding or a coded refusal', (t) => {
+test('arbitrary bytes yield a canonical frame or an OtaError', (t) => {
   assert(
     property(uint8Array({ maxLength: 300 }), nat(samples.length - 1), (bytes, index) => {
       const { again } = samples[index]!
@@ -69,11 +70,11 @@ test('a count above its limit is refused before anything is read', (t) => {
   over(decodeAuthIds, 0xfd, 1, 1)
 })
 
-test('the key of a set names the set', (t) => {
+test('set keys round-trip', (t) => {
   t.alike(fromSetKey(setKey(set)), set)
 })
 
-/** True for a refusal with a code (the one given); anything else it lets through. */
+/** Whether `read` throws an OtaError (with `code`, if given). Other errors propagate. */
 function refuses(read: () => unknown, code?: 'OVER_LIMIT'): boolean {
   try {
     read()

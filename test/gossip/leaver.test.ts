@@ -1,3 +1,4 @@
+/** Tests peer rotation and periodic swarm maintenance. */
 import test from 'brittle'
 import { alloc } from '../../lib/base/bytes.ts'
 import { HOUR } from '../../lib/base/units.ts'
@@ -13,23 +14,23 @@ const peer = (name: number, more: { outbound?: boolean; ready?: boolean; member?
   member: more.member ?? null
 })
 
-/** `members` of `count` peers that were dialled hold a slot; some others dialled us. */
+/** `count` outbound peers, `members` of them enrolled, plus an inbound and an unready peer. */
 const peersOf = (count: number, members: number) => [
   ...Array.from({ length: count }, (_, name) => peer(name, name < members ? { member: true } : {})),
   peer(100, { outbound: false }),
   peer(101, { ready: false })
 ]
 
-test('S37 once an hour one of the peers we chose goes, where others wait for its place', (t) => {
-  const dice = new SimDice(3)
+test('S37 one outbound peer is dropped hourly when all slots are in use', (t) => {
+  const random = new SimDice(3)
   const [due, notDue] = [true, false].map((isDue) => ({ isDue, hasSlot: false })) as [Due, Due]
-  t.is(leaverOf(dice, peersOf(11, 0), due), null, 'there is room for all')
-  t.is(leaverOf(dice, peersOf(12, 0), notDue), null)
-  const gone = Array.from({ length: 400 }, () => leaverOf(dice, peersOf(12, 6), due)?.name ?? -1)
+  t.is(leaverOf(random, peersOf(11, 0), due), null, 'a slot is still free')
+  t.is(leaverOf(random, peersOf(12, 0), notDue), null)
+  const gone = Array.from({ length: 400 }, () => leaverOf(random, peersOf(12, 6), due)?.name ?? -1)
   t.alike(
     [...new Set(gone)].toSorted((a, b) => a - b),
     Array.from({ length: 12 }, (_, name) => name),
-    'any of them, and none who dialled us'
+    'any outbound peer, never an inbound one'
   )
 })
 
@@ -38,56 +39,56 @@ interface Due {
   readonly hasSlot: boolean
 }
 
-test('S37 who has a slot lets strangers go until half of its choice has one too', (t) => {
-  const dice = new SimDice(4)
+test('S37 a member drops non-members until half its outbound peers are members', (t) => {
+  const random = new SimDice(4)
   const hasSlot = { isDue: false, hasSlot: true }
   for (let members = 0; members < 6; members++) {
-    const leaver = leaverOf(dice, peersOf(12, members), hasSlot)
-    t.ok(leaver !== null && leaver.member === null, `${members} members`)
+    const dropped = leaverOf(random, peersOf(12, members), hasSlot)
+    t.ok(dropped !== null && dropped.member === null, `${members} members`)
   }
-  t.is(leaverOf(dice, peersOf(12, 6), hasSlot), null)
-  t.is(leaverOf(dice, peersOf(12, 0), { isDue: false, hasSlot: false }), null, 'an open network')
+  t.is(leaverOf(random, peersOf(12, 6), hasSlot), null)
+  t.is(leaverOf(random, peersOf(12, 0), { isDue: false, hasSlot: false }), null, 'an open network')
 })
 
-test('the choice of peers is looked over often, and is due once an hour', async (t) => {
+test('rotation is checked every five minutes and is due hourly', async (t) => {
   const clock = new DrivenClock()
-  const looks: boolean[] = []
-  const door = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const tending = new Tending({ clock, dice: new SimDice(5), log: noop }, door, {
+  const checks: boolean[] = []
+  const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
+  const maintenance = new Tending({ clock, dice: new SimDice(5), log: noop }, swarm, {
     network: alloc(32),
     fleetSize: () => 0,
     report: noop,
-    turnOver: (isDue) => looks.push(isDue)
+    turnOver: (isDue) => checks.push(isDue)
   })
-  tending.start()
+  maintenance.start()
   await clock.drive(3 * HOUR)
-  t.is(looks.length, 36)
-  t.is(looks.filter(Boolean).length, 3)
-  tending.close()
+  t.is(checks.length, 36)
+  t.is(checks.filter(Boolean).length, 3)
+  maintenance.close()
   await clock.drive(HOUR)
-  t.is(looks.length, 36, 'and ends with its owner')
+  t.is(checks.length, 36, 'stops after close')
 })
 
-test('a fleet stays in its shards while nobody is counted, as after an outage', async (t) => {
+test('an empty census, as after an outage, leaves the shard count unchanged', async (t) => {
   const clock = new DrivenClock()
   const sizes = [100_000, 0, 0, 1_000]
-  const door = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
-  const tending = new Tending({ clock, dice: new SimDice(5), log: noop }, door, {
+  const swarm = { key: alloc(32), meet: noop, refresh: noop, revisit: noop }
+  const maintenance = new Tending({ clock, dice: new SimDice(5), log: noop }, swarm, {
     network: alloc(32),
     fleetSize: () => sizes.shift() ?? 0,
     report: noop,
     turnOver: noop
   })
-  t.teardown(() => tending.close())
-  tending.start()
+  t.teardown(() => maintenance.close())
+  maintenance.start()
   const bits: number[] = []
   while (sizes.length > 0) {
     await clock.drive(HOUR)
-    bits.push(tending.shardBits)
+    bits.push(maintenance.shardBits)
   }
   t.alike(bits, [6, 6, 6, 0])
 })
 
 function noop(): void {
-  // Nobody is met here.
+  // Intentionally empty.
 }

@@ -1,3 +1,4 @@
+/** Tests peer addresses, topics, rate limits, bans, beacon digests and peer exchange. */
 import test from 'brittle'
 import { alloc, toHex } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -14,8 +15,8 @@ import { topicOf } from '../../lib/gossip/door/shards.ts'
 import { subnetOf } from '../../lib/gossip/subnet.ts'
 import { actNetwork, beaconBy } from '../net/acts.ts'
 
-/** A clock that stands until it is moved. */
-class StillClock implements Clock {
+/** A manually set clock without timers. */
+class ManualClock implements Clock {
   atMs = 0
   wallMs(): number {
     return this.atMs
@@ -28,7 +29,7 @@ class StillClock implements Clock {
   }
 }
 
-test('an address is read in z-base-32 and in hex, and written in the first', (t) => {
+test('addresses parse z-base-32 and hex keys and format as z-base-32', (t) => {
   const key = alloc(32).fill(9)
   const text = formatPeer({ host: '127.0.0.1', port: 4_000, key })
   t.alike(parsePeer(text), { host: '127.0.0.1', port: 4_000, key })
@@ -36,7 +37,7 @@ test('an address is read in z-base-32 and in hex, and written in the first', (t)
   t.alike(parseHostPort('h:1'), { host: 'h', port: 1 })
 })
 
-test('what is no address is refused before anything is dialled', (t) => {
+test('malformed addresses are rejected', (t) => {
   const key = toHex(alloc(32).fill(9))
   const bad = [
     '',
@@ -59,14 +60,14 @@ test('what is no address is refused before anything is dialled', (t) => {
   }
 })
 
-test('the topic of a network is fixed, and another for each network', (t) => {
+test('each network has its own fixed topic', (t) => {
   const golden = 'f6fa63160656eb4d1d48a907fe27cc71de0e95970eefd02b6fe74832abe6f3f5'
   t.is(toHex(topicOf(alloc(32).fill(1))), golden)
   t.not(toHex(topicOf(alloc(32).fill(2))), golden)
 })
 
 test('a bucket gives its burst at once and then its rate', (t) => {
-  const clock = new StillClock()
+  const clock = new ManualClock()
   const bucket = new Bucket(clock, { burst: 10, perSecond: () => 2 })
   t.ok(bucket.take(10))
   t.absent(bucket.take())
@@ -78,7 +79,7 @@ test('a bucket gives its burst at once and then its rate', (t) => {
 })
 
 test('three rejects within ten minutes ban for an hour, slower ones never', (t) => {
-  const clock = new StillClock()
+  const clock = new ManualClock()
   const bans = new Bans(clock)
   const [quick, slow] = [alloc(32).fill(1), alloc(32).fill(2)]
   t.alike(
@@ -95,7 +96,7 @@ test('three rejects within ten minutes ban for an hour, slower ones never', (t) 
   t.absent(bans.has(quick), 'the hour is over')
 })
 
-test('one bought range is one subnet, a house or a machine is none', (t) => {
+test('public addresses are grouped by subnet; private ones are not', (t) => {
   t.is(subnetOf('203.0.113.9'), subnetOf('203.0.113.200'))
   t.not(subnetOf('203.0.113.9'), subnetOf('198.51.100.9'))
   t.is(subnetOf('2001:db8:1:2::3'), subnetOf('2001:db8:1:ffff::1'))
@@ -108,26 +109,26 @@ test('one bought range is one subnet, a house or a machine is none', (t) => {
   t.is(subnetOf(''), null, 'unknown')
 })
 
-test('S40 what a beacon names is news once, and never when this node believed it before', (t) => {
+test('S40 a beacon digest is new only once, and never if the node already had it', (t) => {
   const network = actNetwork()
   const [old, unknown, other] = [1, 2, 3].map((byte) => alloc(32).fill(byte))
   const authority = { hadDigest: (digest: Uint8Array) => digest[0] === 1 }
-  // Cast: all that is asked of the authority here.
+  // Cast: only `hadDigest` is used.
   const claims = new Claims(network.id, authority as unknown as AuthoritySource)
   const named = (digest: Uint8Array, seq: number): Uint8Array =>
     beaconBy(network, 5, { trustVersion: 1, trustId: network.id, digest }, { seq })
   const ref = { type: 51, subject: alloc(8), a: 0, b: 0, c: 0 }
   t.absent(claims.isNew(named(old!, 1), ref), 'the beacon is behind')
   t.ok(claims.isNew(named(unknown!, 2), ref))
-  t.absent(claims.isNew(named(unknown!, 3), ref), 'said again ten minutes later')
+  t.absent(claims.isNew(named(unknown!, 3), ref), 'repeated digest')
   t.ok(claims.isNew(named(other!, 4), ref))
   t.absent(claims.isNew(named(alloc(32).fill(4), 5), { ...ref, type: 50 }), 'no beacon')
-  t.absent(claims.isNew(Uint8Array.of(1, 2, 3), ref), 'what cannot be read')
+  t.absent(claims.isNew(Uint8Array.of(1, 2, 3), ref), 'malformed beacon')
   t.absent(claims.isNew(named(alloc(32).fill(5), 6), null))
 })
 
-test('S37 the search dials eight strangers of the view, however many peers there are', (t) => {
-  const clock = new StillClock()
+test('S37 a search dials eight new peers regardless of the peer count', (t) => {
+  const clock = new ManualClock()
   const dialled: string[] = []
   const asked: number[] = []
   const dials = { dial: (key: Uint8Array) => dialled.push(toHex(key)), forget: () => undefined }
@@ -137,7 +138,7 @@ test('S37 the search dials eight strangers of the view, however many peers there
     ready: true,
     send: (frame: number) => asked.push(frame)
   }))
-  // Casts: of peers and hub no more is used here.
+  // Casts: only these members are used.
   const hub = { clock, dice: { next: () => 0.5 } } as unknown as Hub
   const list = peers as unknown as readonly Peer[]
   const exchange = new Exchange(hub, dials, { peers: () => list, dials: true })
@@ -149,10 +150,10 @@ test('S37 the search dials eight strangers of the view, however many peers there
   t.is(new Set(dialled).size, 8)
   t.is(asked.length, 16, 'and every peer is asked for more')
   exchange.reachOut(8)
-  t.is(new Set(dialled).size, 16, 'each is worth one try')
+  t.is(new Set(dialled).size, 16, 'each key is tried once')
   const alone = new Exchange(hub, dials, { peers: () => list, dials: false })
   alone.joined(list[0]!)
   alone.keys(list[0]!, named)
   alone.reachOut(8)
-  t.is(dialled.length, 16, 'without a DHT a key alone reaches nobody')
+  t.is(dialled.length, 16, 'keys are not dialled without a DHT')
 })

@@ -1,3 +1,4 @@
+/** Test vectors for every gossip frame type. */
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import {
   decodeAuthIds,
@@ -57,7 +58,7 @@ const hello = {
   beaconSeq: 0
 }
 
-/** A frame of each kind, with its bytes as laid down. */
+/** An encoded frame, a function that decodes and re-encodes it, and the expected hex. */
 interface Sample {
   readonly name: string
   readonly bytes: Bytes

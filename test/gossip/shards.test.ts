@@ -1,3 +1,4 @@
+/** Tests how large fleets are split across discovery topics. */
 import { assert, integer, property } from 'fast-check'
 import test from 'brittle'
 import { alloc, toHex } from '../../lib/base/bytes.ts'
@@ -10,7 +11,7 @@ import { pairOf } from '../net/world.ts'
 const network = alloc(32).fill(3)
 const keys = Array.from({ length: 400 }, (_, number) => pairOf(`node ${number}`).key)
 
-test('a fleet of up to 2,048 meets in one topic, a million in 512', (t) => {
+test('up to 2,048 nodes share one topic, and a million use 512', (t) => {
   t.alike(
     [0, 1, 2_048, 2_049, 4_097, 1_000_000].map((nodes) => shardBitsFor(nodes, 0)),
     [0, 0, 0, 1, 2, 9]
@@ -25,7 +26,7 @@ test('a fleet of up to 2,048 meets in one topic, a million in 512', (t) => {
   )
 })
 
-test('every node has a shard of its own and a bridge; newcomers find the first shard', (t) => {
+test('a node announces in its own shard and looks up the others in turn', (t) => {
   const bits = 2
   const bridges = new Set<string>()
   for (const key of keys) {
@@ -50,7 +51,7 @@ test('every node has a shard of its own and a bridge; newcomers find the first s
   t.is(meetingsFor(network, keys[0]!, { bits: 0, turn: 9 }).length, 1)
 })
 
-test('shards are one network, also while half of the nodes count twice as many of them', (t) => {
+test('the network stays connected while half the nodes use twice as many shards', (t) => {
   const nodes = 9_000
   for (const bits of [2, 3]) {
     const graph = growShards(nodes, new SimDice(bits), splitting(bits))
@@ -60,20 +61,20 @@ test('shards are one network, also while half of the nodes count twice as many o
   }
 })
 
-/** Nodes that the first one reaches, and how far the last of them is. */
+/** Breadth-first search from node 0: the number of nodes reached and the depth. */
 function reachable({ starts, links }: Graph): { readonly found: number; readonly steps: number } {
   const found = new Set([0])
-  let [edge, steps] = [[0], -1]
-  for (; edge.length > 0; steps++) {
+  let [frontier, steps] = [[0], -1]
+  for (; frontier.length > 0; steps++) {
     const next: number[] = []
-    for (const node of edge) {
+    for (const node of frontier) {
       for (const other of links.subarray(starts[node], starts[node + 1])) {
         if (found.has(other)) continue
         found.add(other)
         next.push(other)
       }
     }
-    edge = next
+    frontier = next
   }
   return { found: found.size, steps }
 }

@@ -1,3 +1,4 @@
+/** Helpers for gossip tests of brakes, attestations and beacons. */
 import type { TestContext } from 'brittle'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -27,14 +28,14 @@ import {
 } from '../tools/people.ts'
 import { makeNodeWith, type Node, type NodeOptions } from './world.ts'
 
-/** A network whose keys brake, attest and date: what the tests of acts share. */
+/** A test network with brake, build and beacon keys and one release. */
 export interface ActNetwork extends TestNetwork {
   readonly release: Bytes
-  /** Statements on the wire: T1, the release, its pause. */
+  /** Encoded statements: the first trust, the release and its pause. */
   readonly statements: { readonly first: Bytes; readonly release: Bytes; readonly pause: Bytes }
 }
 
-/** Persons 1 to 3 brake, 5 to 7 are beacons unless told otherwise, 8 builds. */
+/** Signers 1 to 3 may brake, 5 to 7 are the default beacons, and 8 attests builds. */
 export function actNetwork(
   beacons: readonly number[] = [5, 6, 7],
   spec: Omit<TrustSpec, 'roles'> = {}
@@ -51,7 +52,7 @@ export function actNetwork(
   return { ...network, release: id, statements }
 }
 
-/** A pool that counts what it was offered and what it verified. */
+/** A pool that counts offers and signature checks. */
 class CountingPool extends Pool {
   offers = 0
   readonly verified: { count: number }
@@ -83,18 +84,18 @@ function follow(authority: Authority): CountingPool {
   return pool
 }
 
-/** A node of the network on loopback; `shows` is what its peers see in place of its authority. */
+/** Starts a loopback node. `shows` replaces the authority that its peers see. */
 export async function actNode(
   t: TestContext,
   network: ActNetwork,
   options: NodeOptions & { readonly shows?: (authority: Authority) => AuthorityRoom } = {}
 ): Promise<ActNode> {
   const { shows, ...rest } = options
-  const given = { network, makePool: follow, ...(shows === undefined ? {} : { shows }) }
-  return await makeNodeWith(t, given, rest)
+  const deps = { network, makePool: follow, ...(shows === undefined ? {} : { shows }) }
+  return await makeNodeWith(t, deps, rest)
 }
 
-/** T2 of the network, by a quorum of it; the beacon is person 5 unless told. */
+/** Signs trust version 2. The default beacon is signer 5. */
 export function secondTrust(
   { id }: ActNetwork,
   { beacons = [5], ...spec }: Omit<TrustSpec, 'roles'> & { readonly beacons?: readonly number[] }
@@ -103,15 +104,15 @@ export function secondTrust(
   return wire(signTrust(id, makeTrust({ ...spec, version: 2, roles }), [1, 2]))
 }
 
-interface Said {
+interface EvidenceOptions {
   readonly seq?: number
   readonly tsS?: number
   readonly note?: string
 }
 
 /** A brake on the release of `network` by `pair`. */
-export function brakeBy(network: ActNetwork, pair: KeyPair, said: Said = {}): Bytes {
-  const { seq = 0, tsS = testNowMs / 1_000, note = '' } = said
+export function brakeBy(network: ActNetwork, pair: KeyPair, options: EvidenceOptions = {}): Bytes {
+  const { seq = 0, tsS = testNowMs / 1_000, note = '' } = options
   const brake = { reason: 'security', severity: 1, evidence: alloc(32), note } as const
   const draft = {
     subject: network.release.slice(0, 16),
@@ -124,7 +125,7 @@ export function brakeBy(network: ActNetwork, pair: KeyPair, said: Said = {}): By
   return signEvidence(network.id, pair, draft, tsS).wire
 }
 
-/** What `pair` built from source of the release of `network`; the signed tree unless told. */
+/** A build attestation by `pair`, by default for the signed tree digest. */
 export function attestBy(network: ActNetwork, pair: KeyPair, treeDigest?: Bytes): Bytes {
   const built = treeDigest ?? makeArtifact().treeDigest
   const attest = { treeDigest: built, recipe: alloc(32), environment: alloc(32) }
@@ -139,18 +140,18 @@ export function attestBy(network: ActNetwork, pair: KeyPair, treeDigest?: Bytes)
   return signEvidence(network.id, pair, draft, testNowMs / 1_000).wire
 }
 
-interface Named {
+interface BeaconBody {
   readonly trustVersion: number
   readonly trustId: Bytes
   readonly digest: Bytes
 }
 
-/** A beacon of person `n`. */
+/** A beacon from signer `n`. */
 export function beaconBy(
   network: ActNetwork,
   n: number,
-  named: Named,
-  { seq = 1, tsS = testNowMs / 1_000 }: Said = {}
+  beacon: BeaconBody,
+  { seq = 1, tsS = testNowMs / 1_000 }: EvidenceOptions = {}
 ): Bytes {
   const draft = {
     subject: alloc(16),
@@ -158,13 +159,13 @@ export function beaconBy(
     interval: 0,
     seq,
     ttlS: 86_400,
-    body: { tag: 'beacon', beacon: named } as const
+    body: { tag: 'beacon', beacon } as const
   }
   return signEvidence(network.id, person(n), draft, tsS).wire
 }
 
-/** What a beacon that sees what `authority` believes says. */
-export function namedBy({ believed }: Authority): Named {
+/** The beacon body for an authority's current trust state. */
+export function namedBy({ believed }: Authority): BeaconBody {
   const { trust } = believed
   return {
     trustVersion: trust!.body.version,

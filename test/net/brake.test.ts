@@ -1,3 +1,4 @@
+/** Tests the propagation and filtering of brakes, beacons and attestations over loopback. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { encodePush } from '../../lib/records/frames/evidence.ts'
@@ -19,7 +20,7 @@ import { nodePair, person, testNowMs } from '../tools/people.ts'
 
 const { performance } = globalThis
 
-test('S104 one brake reaches all of eight nodes in a chain, and a late one', async (t) => {
+test('S104 a brake reaches a chain of eight nodes and a late joiner', async (t) => {
   const network = actNetwork()
   const { first, release } = network.statements
   const nodes: ActNode[] = []
@@ -38,7 +39,7 @@ test('S104 one brake reaches all of eight nodes in a chain, and a late one', asy
   const acting = nodes.map(({ pool }) => pool.brakes(toHex(network.release), testNowMs))
   t.ok(acting.every(({ acts, live }) => acts && live[0]?.label === 'p1'))
   const late = await actNode(t, network, { peers: [nodes.at(-1)!.wire.address()!] })
-  await until('the walk brings it', () => liveBrakes(late, network) === 1)
+  await until('the late node syncs', () => liveBrakes(late, network) === 1)
 })
 
 test('brakes, beacons and an attestation of several keys cross a mesh of eight', async (t) => {
@@ -49,8 +50,8 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
     const peers = nodes.slice(-3).map(({ wire }) => wire.address()!)
     nodes.push(await actNode(t, network, { knows: [first, release], peers }))
   }
-  const last = (): boolean => nodes.every(({ wire }) => wire.peers().length >= 3)
-  await until('a mesh', last)
+  const isMeshed = (): boolean => nodes.every(({ wire }) => wire.peers().length >= 3)
+  await until('a mesh', isMeshed)
   for (const n of [1, 2, 3]) nodes[n]!.wire.publish(brakeBy(network, person(n)))
   const named = namedBy(nodes[0]!.authority)
   for (const n of [5, 6, 7]) nodes[n]!.wire.publish(beaconBy(network, n, named))
@@ -66,7 +67,7 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
   )
   t.ok(
     nodes.every(({ pool }) => pool.claim(testNowMs) === null),
-    'they name what all have'
+    'no beacon names unknown statements'
   )
   t.absent(nodes.some(({ events }) => rejects(events) > 0))
 })
@@ -74,7 +75,7 @@ test('brakes, beacons and an attestation of several keys cross a mesh of eight',
 const beacons = ({ pool }: ActNode): number =>
   pool.sets().find(({ ref }) => ref.type === 51)?.count ?? 0
 
-test('S104 acts that were spread while a node was away come by the walk', async (t) => {
+test('S104 anti-entropy delivers evidence published while a node was offline', async (t) => {
   const network = actNetwork()
   const { first, release } = network.statements
   const knows = [first, release]
@@ -91,8 +92,8 @@ test('S104 acts that were spread while a node was away come by the walk', async 
   t.pass()
 })
 
-/** An honest node with an honest neighbour behind it, and a rogue before it. */
-async function besieged(t: Parameters<typeof actNode>[0]) {
+/** Starts an honest node connected to an honest neighbour and a rogue peer. */
+async function setupWithRogue(t: Parameters<typeof actNode>[0]) {
   const network = actNetwork()
   const { first, release } = network.statements
   const node = await actNode(t, network, { knows: [first, release] })
@@ -105,49 +106,49 @@ async function besieged(t: Parameters<typeof actNode>[0]) {
   return { network, node, behind, rogue, push, address }
 }
 
-test('an act of a key that no trust names is ignored and goes no further', async (t) => {
-  const { network, node, behind, rogue, push } = await besieged(t)
+test('evidence from an unauthorized key is ignored and not forwarded', async (t) => {
+  const { network, node, behind, rogue, push } = await setupWithRogue(t)
   push([
     brakeBy(network, pairOf('nobody')),
     brakeBy(network, person(4)),
     brakeBy(network, person(5))
   ])
-  // Frames of one connection are taken in order: behind this one the others have been judged.
+  // Frames are handled in order, so this one marks the earlier ones as processed.
   push([brakeBy(network, person(1))])
   await until('the good one has arrived', () => liveBrakes(behind, network) === 1)
   t.is(rejects(node.events), 0)
   t.is(node.pool.offers, 4)
-  t.is(node.pool.verified.count, 1, 'who may not speak costs no check of a signature')
+  t.is(node.pool.verified.count, 1, 'unauthorized keys cost no signature check')
   t.is(behind.pool.offers, 1, 'only the good one was handed on')
   t.is(rogue.gone, false)
 })
 
-test('S114 a false signature, another network, a broken act: banned for an hour', async (t) => {
-  const { network, node, behind, rogue, push } = await besieged(t)
+test('S114 a bad signature, a wrong network and a truncated item lead to a ban', async (t) => {
+  const { network, node, behind, rogue, push } = await setupWithRogue(t)
   const good = brakeBy(network, person(1))
   const forged = Uint8Array.from(good)
   forged[forged.length - 1]! ^= 1
-  const foreign = brakeBy({ ...actNetwork([5]), release: network.release }, person(1))
+  const wrongNetwork = brakeBy({ ...actNetwork([5]), release: network.release }, person(1))
   push([forged])
   await until('the first', () => rejects(node.events) === 1)
-  push([foreign])
+  push([wrongNetwork])
   await until('the second', () => rejects(node.events) === 2)
   t.is(rogue.gone, false)
   push([good.slice(0, -1)])
   await until('banned', () => rogue.gone)
   t.alike(byes(rogue), [BYE.banned])
-  t.is(behind.pool.offers, 0, 'none of it was handed on')
+  t.is(behind.pool.offers, 0, 'nothing was forwarded')
   t.is(liveBrakes(node, network), 0)
   behind.wire.publish(good)
   await until('the good copy comes after the bad one', () => liveBrakes(node, network) === 1)
 })
 
-test('S48 a post-dated beacon is an event, once, and no fault of who brings it', async (t) => {
-  const { network, node, behind, push } = await besieged(t)
+test('S48 a future-dated beacon is logged once and its sender is not penalized', async (t) => {
+  const { network, node, behind, push } = await setupWithRogue(t)
   const ahead = testNowMs / 1_000 + 10 * 365 * 86_400
   const named = namedBy(node.authority)
   push([beaconBy(network, 5, named, { tsS: ahead }), brakeBy(network, person(1))])
-  await until('behind it', () => liveBrakes(behind, network) === 1)
+  await until('the brake arrives', () => liveBrakes(behind, network) === 1)
   const skewed = node.events.filter(
     ({ event, facts }) =>
       event === 'gossip-evidence' && 'code' in facts && facts.code === 'CLOCK_SKEW'
@@ -157,8 +158,8 @@ test('S48 a post-dated beacon is an event, once, and no fault of who brings it',
   t.is(beacons(node) + beacons(behind), 0)
 })
 
-test('S79 S114 ten thousand acts of strangers stay cheap; others get in', async (t) => {
-  const { network, node, behind, rogue, push, address } = await besieged(t)
+test('S79 S114 a flood of 10,000 unauthorized items does not block other peers', async (t) => {
+  const { network, node, behind, rogue, push, address } = await setupWithRogue(t)
   const frames = 200
   for (let frame = 0; frame < frames; frame++) {
     const stranger = nodePair(5_000 + frame)
@@ -169,13 +170,13 @@ test('S79 S114 ten thousand acts of strangers stay cheap; others get in', async 
   behind.wire.publish(brakeBy(network, person(1)))
   await until('a brake gets through', () => liveBrakes(fresh, network) === 1)
   t.is(node.pool.verified.count, 1, 'one signature was checked: that of the brake')
-  t.ok(node.pool.offers <= 500, `${node.pool.offers} of 10,000 were looked at`)
+  t.ok(node.pool.offers <= 500, `${node.pool.offers} of 10,000 were processed`)
   t.is(behind.pool.offers - behind.pool.verified.count, 0, 'none went further')
   t.is(rejects(node.events), 0)
-  t.is(rogue.gone, false, 'a flood costs its frames and nothing else')
+  t.is(rogue.gone, false, 'the sender stays connected')
 })
 
-test('ten thousand acts offered at once check no signature and keep nothing', async (t) => {
+test('10,000 unauthorized offers are neither verified nor stored', async (t) => {
   const network = actNetwork()
   const { first, release } = network.statements
   const node = await actNode(t, network, { knows: [first, release] })

@@ -1,10 +1,11 @@
+/** Clocks for network tests. */
 import type { Clock } from '../../lib/base/ports.ts'
 import { realClock } from '../../lib/host/clock.ts'
 
-/** Long enough for whatever waits on loopback to be through before its time is up. */
+/** Long enough for pending loopback I/O to finish. */
 const momentMs = 300
 
-/** Timers of which those of `fromMs` and more pass in a moment; time jumps along with them. */
+/** Fires timers of at least `fromMs` after `momentMs` and advances steady time to match. */
 export function impatient(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
   const clock = realClock()
   let aheadMs = 0
@@ -20,7 +21,7 @@ export function impatient(fromMs: number): Pick<Clock, 'steadyMs' | 'after'> {
   }
 }
 
-/** A clock that goes so many times slower, for what must not be late on a machine that is. */
+/** A clock slowed by a factor of `times`, so timeouts do not fire on a loaded machine. */
 export function patient(times: number): Clock {
   const clock = realClock()
   return {
@@ -30,7 +31,7 @@ export function patient(times: number): Clock {
   }
 }
 
-/** A clock that stands until it is driven; timers run in the order of their time. */
+/** A manual clock that runs timers in due order. */
 export class DrivenClock implements Clock {
   #atMs = 0
   readonly #timers = new Set<{ readonly dueMs: number; readonly fn: () => void }>()
@@ -58,7 +59,7 @@ export class DrivenClock implements Clock {
       this.#timers.delete(next)
       this.#atMs = Math.max(this.#atMs, next.dueMs)
       next.fn()
-      // What a timer began comes to its end before the next one.
+      // Let the timer's async work finish before the next timer.
       await new Promise<void>((resolve) => setImmediate(resolve))
     }
     this.#atMs = endMs

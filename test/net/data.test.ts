@@ -1,3 +1,4 @@
+/** Tests release transfer over data connections between real nodes on loopback. */
 import test from 'brittle'
 import { verifyTree } from '../../lib/artifact/verify.ts'
 import { KIB, MIB, MINUTE } from '../../lib/base/units.ts'
@@ -6,10 +7,9 @@ import { drivenClock } from '../feed/driven.ts'
 import { bytesOver, makeCarrier, publishNoise, type Carrier } from './data.ts'
 import { makeNetwork, until } from './world.ts'
 
-/** Data connections between real wires and stores on loopback (docs/gossip.md). */
 const timeout = 150_000
 
-test('a release comes over data connections, or over the swarm', { timeout }, async (t) => {
+test('a release is fetched over a data connection or over the swarm', { timeout }, async (t) => {
   const network = makeNetwork()
   const knows = [network.first]
   const seed = await makeCarrier(t, network, { knows })
@@ -19,24 +19,24 @@ test('a release comes over data connections, or over the swarm', { timeout }, as
     await store.fetchTree(artifact, { into: `${folder}/into` })
     await verifyTree(disk, `${folder}/into`, artifact)
   }
-  const one = await makeCarrier(t, network, { knows, peers })
-  await one.dial()
-  await fetch(one)
-  t.ok(bytesOver(one.data) > artifact.tree.bytes)
-  t.ok(bytesOver(one.data) + bytesOver(one.swarm) < 1.1 * artifact.tree.bytes, 'once')
+  const node = await makeCarrier(t, network, { knows, peers })
+  await node.dial()
+  await fetch(node)
+  t.ok(bytesOver(node.data) > artifact.tree.bytes)
+  t.ok(bytesOver(node.data) + bytesOver(node.swarm) < 1.1 * artifact.tree.bytes, 'once')
   const other = await makeCarrier(t, network, { knows, peers, dataPort: 'off' })
   await fetch(other)
-  t.is(other.data.length, 0, 'it wants none')
+  t.is(other.data.length, 0, 'data connections are off')
   t.ok(bytesOver(other.swarm) > artifact.tree.bytes)
 })
 
-test('a fetch changes to a data connection, and back when it breaks', { timeout }, async (t) => {
+test('a fetch switches to a data connection and back when it breaks', { timeout }, async (t) => {
   const network = makeNetwork()
   const knows = [network.first]
-  // It sends no more than this test lets time pass for.
+  // The seed's upload limit runs on a manual clock, so the test controls progress.
   const clock = drivenClock()
-  const held = { clock, uploadBytesPerSecond: MIB }
-  const seed = await makeCarrier(t, network, { knows }, held)
+  const throttled = { clock, uploadBytesPerSecond: MIB }
+  const seed = await makeCarrier(t, network, { knows }, throttled)
   const artifact = await publishNoise(t, seed)
   const peers = [seed.wire.address()!]
   const node = await makeCarrier(t, network, { knows, peers }, { stallMs: 2 * MINUTE })
@@ -50,7 +50,7 @@ test('a fetch changes to a data connection, and back when it breaks', { timeout 
   for (const stream of seed.data) stream.destroy()
   await clock.passUntilOver(fetching)
   await verifyTree(disk, into, artifact)
-  const came = bytesOver(node.swarm) + bytesOver(node.data)
-  t.ok(came > artifact.tree.bytes)
-  t.comment(`${before} of ${came} bytes came over the swarm before it broke`)
+  const received = bytesOver(node.swarm) + bytesOver(node.data)
+  t.ok(received > artifact.tree.bytes)
+  t.comment(`${before} of ${received} bytes came over the swarm before it broke`)
 })

@@ -7,17 +7,17 @@ import { openStore, type TestStore } from '../feed/stores.ts'
 import { patient } from './clocks.ts'
 import { makeNode, until, type Node, type NodeOptions, type TestNetwork } from './world.ts'
 
-/** What the tests of data connections use of a stream. */
+/** The stream members that data connection tests use. */
 export interface DataStream {
   readonly rawBytesRead: number
   destroy(): void
 }
 
-/** A node of a network with a store on its streams. */
+/** A gossip node with a store replicating over its streams. */
 export interface Carrier extends Node, TestStore {
-  /** Every data connection that it ever had, the newest last. */
+  /** All data connections so far, oldest first. */
   readonly data: DataStream[]
-  /** Has one made to its first peer, and waits for it; before that its store gets none. */
+  /** Opens a data connection to the first peer. Until then the store gets none. */
   readonly dial: () => Promise<void>
   /** Connections of the swarm. */
   readonly swarm: DataStream[]
@@ -27,15 +27,15 @@ export async function makeCarrier(
   t: TestContext,
   network: TestNetwork,
   options: NodeOptions = {},
-  ofStore: Parameters<typeof openStore>[2] = {}
+  storeOptions: Parameters<typeof openStore>[2] = {}
 ): Promise<Carrier> {
-  const { store, log, folder } = await openStore(t, await t.tmp(), ofStore)
+  const { store, log, folder } = await openStore(t, await t.tmp(), storeOptions)
   const node = await makeNode(t, network, { timers: patient(5), ...options })
   const [data, swarm]: [DataStream[], DataStream[]] = [[], []]
   const dials: (() => object | null)[] = []
   let mayDial = false
   node.wire.onStream((stream, info) => {
-    // Cast: the untyped streams of the stack, as far as these tests use them.
+    // Cast: the library's streams are untyped.
     const list = info.isData ? data : swarm
     list.push(stream as DataStream)
     const { isBehind, isData } = info
@@ -49,7 +49,7 @@ export async function makeCarrier(
   return { ...node, store, log, folder, data, swarm, dial }
 }
 
-/** A tree of so many bytes that nothing makes smaller, in the store of this node. */
+/** Publishes an incompressible tree to the node's store. */
 export async function publishNoise(
   t: TestContext,
   { store }: Carrier,

@@ -14,18 +14,18 @@ interface Stream {
   destroy(): void
 }
 
-/** A peer that speaks our channel by hand and says what no honest one would. */
+/** A test-controlled peer that can send arbitrary gossip frames. */
 export interface Rogue {
   readonly channel: Channel
   readonly stream: Stream
   readonly frames: { readonly number: FrameNumber; readonly bytes: Bytes }[]
   hellos: number
-  /** What the node greeted it with last. */
+  /** The last HELLO received. */
   greeting: Hello | null
   gone: boolean
 }
 
-/** Of a peer that knows nothing. */
+/** The HELLO of a peer with no state. */
 export const hello: Hello = {
   low: 1,
   high: 1,
@@ -40,7 +40,7 @@ export const hello: Hello = {
   beaconSeq: 0
 }
 
-/** Connects to a node and greets it; what it says then is up to the test. */
+/** Connects to a node and sends a HELLO. */
 export async function dialAsRogue(
   t: { teardown(fn: () => unknown): void },
   network: Pick<TestNetwork, 'id'>,
@@ -49,7 +49,7 @@ export async function dialAsRogue(
   const { key, host, port } = parsePeer(address)
   const dht = new HyperDHT({ bootstrap: [], host: '127.0.0.1', firewalled: false })
   t.teardown(() => dht.destroy({ force: true }))
-  // Cast: the untyped stream of hyperdht, as far as this file uses it.
+  // Cast: hyperdht's stream is untyped.
   const stream = dht.connect(key, { relayAddresses: [{ host, port }] }) as Stream
   await new Promise<void>((resolve, reject) => {
     stream.on('open', resolve)
@@ -76,11 +76,11 @@ export async function dialAsRogue(
   return rogue
 }
 
-/** Reasons of the goodbyes it was told. */
+/** The reasons in the BYE frames received. */
 export const byes = ({ frames }: Rogue): number[] =>
   frames.filter(({ number }) => number === FRAME.bye).map(({ bytes }) => decodeBye(bytes).reason)
 
-/** Resolves when the node has greeted it. */
+/** Waits for the node's HELLO. */
 export async function greeted(rogue: Rogue): Promise<void> {
   await until('greeted', () => rogue.hellos === 1)
 }

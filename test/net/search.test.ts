@@ -1,3 +1,4 @@
+/** Tests the escalating search for missing statements. */
 import test from 'brittle'
 import { alloc, equal, toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -10,37 +11,37 @@ import { FRAME } from '../../lib/records/frames/index.ts'
 import { BYE } from '../../lib/records/frames/link.ts'
 import { decodeBuckets } from '../../lib/records/frames/walk.ts'
 
-/** A rung each three tenths of a second. */
-const hurried = () => impatient(5 * MINUTE)
+/** Shortens each five-minute step to 300 ms. */
+const fastTimers = () => impatient(5 * MINUTE)
 
-const rungs = ({ events }: Pick<Node, 'events'>): unknown[] =>
+const loggedSteps = ({ events }: Pick<Node, 'events'>): unknown[] =>
   events.flatMap(({ event, facts }) => (event === 'search' && 'rung' in facts ? [facts.rung] : []))
 
-const said = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
+const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
   events.some(({ event }) => event === name)
 
-test('S40 a search climbs to the top; a new key on its way reaches the same peers', async (t) => {
+test('S40 a search runs every step and reconnects to its peers under a new key', async (t) => {
   const network = makeNetwork()
   const knows = [network.first]
   const fixed = await makeNode(t, network, { knows })
   const node = await makeNode(t, network, {
     knows,
     peers: [fixed.wire.address()!],
-    timers: hurried()
+    timers: fastTimers()
   })
   await until('a peer', () => node.wire.peers().some(({ ready }) => ready))
   const { key } = node.wire
   node.wire.search(true)
   node.wire.search(true)
-  await until('a new key', () => said(node, 'search-renewed'))
+  await until('a new key', () => hasLogged(node, 'search-renewed'))
   t.absent(equal(node.wire.key, key))
   await until('the static peer again', () => node.wire.peers().some(({ ready }) => ready))
   await until('it is known by the new key alone', () => {
-    const [one, ...more] = fixed.wire.peers()
-    return more.length === 0 && one !== undefined && equal(one.key, node.wire.key)
+    const [peer, ...more] = fixed.wire.peers()
+    return more.length === 0 && peer !== undefined && equal(peer.key, node.wire.key)
   })
-  await until('the top', () => said(node, 'out-of-band'))
-  t.alike(rungs(node).slice(0, 6), [1, 2, 3, 4, 5, 6], 'each once, in order')
+  await until('the last step', () => hasLogged(node, 'out-of-band'))
+  t.alike(loggedSteps(node).slice(0, 6), [1, 2, 3, 4, 5, 6], 'each once, in order')
   node.wire.search(false)
   t.is(node.wire.rung, 0)
   await until('statements pass as before', () => sameBelief(node, fixed))
@@ -48,10 +49,10 @@ test('S40 a search climbs to the top; a new key on its way reaches the same peer
   await until('second trust', () => sameBelief(node, fixed))
 })
 
-test('S37 half of those who dialled us are sent away, a key people know is kept', async (t) => {
+test('S37 a search drops half the inbound peers and keeps a configured key', async (t) => {
   const network = makeNetwork()
   const keyPair = pairOf('kept')
-  const node = await makeNode(t, network, { knows: [network.first], keyPair, timers: hurried() })
+  const node = await makeNode(t, network, { knows: [network.first], keyPair, timers: fastTimers() })
   const address = node.wire.address()!
   const rogues: Rogue[] = []
   for (let number = 0; number < 4; number++) {
@@ -61,18 +62,18 @@ test('S37 half of those who dialled us are sent away, a key people know is kept'
   }
   await until('four inbound', () => node.wire.peers().length === 4)
   node.wire.search(true)
-  await until('two are sent away', () => rogues.filter(({ gone }) => gone).length === 2)
+  await until('two are dropped', () => rogues.filter(({ gone }) => gone).length === 2)
   t.alike(
     rogues.flatMap((rogue) => byes(rogue)),
     [BYE.full, BYE.full]
   )
   t.is(toHex(node.wire.key), toHex(keyPair.key))
   t.is(node.wire.address(), address)
-  t.absent(said(node, 'search-renewed'))
+  t.absent(hasLogged(node, 'search-renewed'))
   node.wire.search(false)
 })
 
-/** An app's swarm that writes down what is asked of it. */
+/** A fake application swarm that records calls. */
 function fakeSwarm(calls: string[]): object {
   const discovery = {
     refresh: async () => void calls.push('refresh'),
@@ -89,7 +90,7 @@ function fakeSwarm(calls: string[]): object {
   }
 }
 
-test('S40 a rung each five minutes of the clock handed in, none when it is over', async (t) => {
+test('S40 a search escalates every five minutes until it is stopped', async (t) => {
   const network = makeNetwork()
   const calls: string[] = []
   const clock = new DrivenClock()
@@ -97,34 +98,34 @@ test('S40 a rung each five minutes of the clock handed in, none when it is over'
   await clock.drive(MINUTE)
   calls.length = 0
   node.wire.search(true)
-  t.alike([rungs(node), calls], [[1], ['refresh']], 'the first at once: the topic is looked up')
+  t.alike([loggedSteps(node), calls], [[1], ['refresh']], 'the first at once: the topic is looked up')
   await clock.drive(5 * MINUTE - 1)
   t.is(node.wire.rung, 1)
-  // Half a minute at most is left to chance, or a whole fleet would search in step.
+  // Up to 30 s of jitter keeps the fleet from searching in lockstep.
   await clock.drive(30 * SECOND + 1)
   t.is(node.wire.rung, 2)
   await clock.drive(11 * MINUTE)
-  t.alike(rungs(node), [1, 2, 3, 4])
-  // Who is alone looks again by itself, search or not.
+  t.alike(loggedSteps(node), [1, 2, 3, 4])
+  // A node without peers also refreshes independently of the search.
   const moves = calls.filter((call) => call !== 'refresh')
-  t.alike(moves, ['leave', 'join'], 'joined anew')
+  t.alike(moves, ['leave', 'join'], 'rejoined')
   node.wire.search(false)
   await clock.drive(3 * HOUR)
-  t.alike(rungs(node), [1, 2, 3, 4])
+  t.alike(loggedSteps(node), [1, 2, 3, 4])
   node.wire.search(true)
   await clock.drive(HOUR)
-  t.alike(rungs(node).slice(4), [1, 2, 3, 4, 5, 6], 'the next one starts at the bottom')
-  t.ok(said(node, 'out-of-band'))
+  t.alike(loggedSteps(node).slice(4), [1, 2, 3, 4, 5, 6], 'a new search starts at step 1')
+  t.ok(hasLogged(node, 'out-of-band'))
   await clock.drive(HOUR)
-  t.is(rungs(node).at(10), 1, 'and begins anew after an hour of rest')
+  t.is(loggedSteps(node).at(10), 1, 'repeats after an hour')
 })
 
-const asked = ({ frames }: Rogue): unknown[] =>
+const requestedSets = ({ frames }: Rogue): unknown[] =>
   frames.flatMap(({ number, bytes }) =>
     number === FRAME.buckets ? [decodeBuckets(bytes).set.type] : []
   )
 
-test('S37 who has heard a newer beacon is asked for it at once, and says so itself', async (t) => {
+test('S37 HELLO advertises the newest beacon, and a newer one is requested at once', async (t) => {
   const network = actNetwork()
   const place = { channel: 'stable', epoch: 1, seq: 1 }
   const node = await actNode(t, network, {
@@ -137,14 +138,14 @@ test('S37 who has heard a newer beacon is asked for it at once, and says so itse
   const beacon = beaconBy(network, 5, namedBy(node.authority), { seq: 7 })
   t.is(node.wire.publish(beacon).answer, 'accepted')
   const address = node.wire.address()!
-  const meet = async (beaconTsS: number): Promise<Rogue> => {
+  const connect = async (beaconTsS: number): Promise<Rogue> => {
     const greeting = encodeHello({ ...hello, beaconTsS, beaconSeq: 8 })
     const rogue = await dialAsRogue(t, network, { address, greeting })
-    await until('its first walk', () => rogue.frames.some(({ number }) => number === FRAME.sums))
+    await until('the first summary', () => rogue.frames.some(({ number }) => number === FRAME.sums))
     return rogue
   }
-  const [newer, same, ahead] = [await meet(nowS + 60), await meet(nowS), await meet(nowS + 3_600)]
-  t.alike([newer, same, ahead].map(asked), [[51], [], []])
+  const [newer, same, ahead] = [await connect(nowS + 60), await connect(nowS), await connect(nowS + 3_600)]
+  t.alike([newer, same, ahead].map(requestedSets), [[51], [], []])
   t.alike([newer.greeting?.roles, newer.greeting?.running], [HELLO_ROLE.catchingUp, place])
   t.alike([newer.greeting?.beaconTsS, newer.greeting?.beaconSeq], [nowS, 7])
 })

@@ -1,13 +1,14 @@
+/** Tests suspend and resume, wake-up detection and resharding. */
 import createTestnet from '@hyperswarm/testnet'
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { DrivenClock, impatient } from './clocks.ts'
 import { makeNetwork, makeNode, sameBelief, until, type Node } from './world.ts'
 
-const said = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
+const hasLogged = ({ events }: Pick<Node, 'events'>, name: string): boolean =>
   events.some(({ event }) => event === name)
 
-test('a node that was put to sleep is silent, and hears on waking what was said', async (t) => {
+test('a suspended node disconnects and catches up on resume', async (t) => {
   const network = makeNetwork()
   const fixed = await makeNode(t, network, { knows: [network.first] })
   const node = await makeNode(t, network, { peers: [fixed.wire.address()!] })
@@ -21,20 +22,20 @@ test('a node that was put to sleep is silent, and hears on waking what was said'
   t.is(node.wire.peers().length, 1)
 })
 
-test('a machine that slept looks its peers up at once', async (t) => {
+test('waking from system sleep is detected', async (t) => {
   const network = makeNetwork()
   const clock = new DrivenClock()
   let aheadMs = 0
   const options = { timers: clock, wallMs: () => clock.wallMs() + aheadMs }
   const node = await makeNode(t, network, options)
   await clock.drive(10 * MINUTE)
-  t.absent(said(node, 'gossip-awake'))
+  t.absent(hasLogged(node, 'gossip-awake'))
   aheadMs = 8 * HOUR
   await clock.drive(MINUTE)
-  t.ok(said(node, 'gossip-awake'))
+  t.ok(hasLogged(node, 'gossip-awake'))
 })
 
-test('a large fleet moves into shards, and what is said in one reaches all', async (t) => {
+test('statements reach all nodes after the fleet moves into shards', async (t) => {
   const testnet = await createTestnet(6)
   t.teardown(() => testnet.destroy(), { order: 9 })
   const { bootstrap } = testnet
@@ -45,8 +46,8 @@ test('a large fleet moves into shards, and what is said in one reaches all', asy
     const options = { knows, bootstrap, fleetSize: () => 5_000, timers: impatient(2 * MINUTE) }
     nodes.push(await makeNode(t, network, options))
   }
-  await until('all have moved', () => nodes.every((node) => said(node, 'gossip-shards')))
+  await until('all have moved', () => nodes.every((node) => hasLogged(node, 'gossip-shards')))
   await nodes[0]!.authority.intake(network.second, 'test')
-  await until('said in all', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
+  await until('all nodes sync', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
   t.ok(nodes.every(({ authority }) => authority.believed.trust?.body.version === 2))
 })

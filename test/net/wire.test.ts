@@ -1,3 +1,4 @@
+/** Tests discovery and synchronization between real gossip nodes on loopback. */
 import createTestnet from '@hyperswarm/testnet'
 import test, { type TestContext } from 'brittle'
 import type { Authority } from '../../lib/authority/authority.ts'
@@ -23,13 +24,13 @@ import { reservePort } from '../tools/ports.ts'
 
 const steadyMs = (): number => realClock().steadyMs()
 
-test('who knows only the network id gets trust, chain and evidence from any peer', async (t) => {
+test('a node with only the network id syncs statements and evidence from a peer', async (t) => {
   const network = makeNetwork()
   const { first, second, era } = network
   const old = await makeNode(t, network, { knows: [first, second, era] })
   for (let number = 0; number < 100; number++) old.pool.offer(item(2, number))
   const fresh = await makeNode(t, network, { peers: [old.wire.address()!] })
-  await until('the same belief', () => sameBelief(old, fresh))
+  await until('equal trust state', () => sameBelief(old, fresh))
   await until('all evidence', () => fresh.pool.items.size === 100)
   t.is(fresh.authority.believed.trust?.body.version, 2)
   t.is(fresh.authority.believed.eras.length, 1)
@@ -53,7 +54,7 @@ test('three nodes that know one address find each other without any other DHT no
   t.is(left.authority.believed.trust?.body.version, 2)
 })
 
-test('S37 who knew a peer finds it again without any static peer and any DHT', async (t) => {
+test('S37 a cached peer is reached without static peers or a DHT', async (t) => {
   const network = makeNetwork()
   const known = await makeNode(t, network, { knows: [network.first], keyPair: pairOf('known') })
   const kept = [known.wire.address()!, `127.0.0.1:9#${'y'.repeat(52)}`]
@@ -75,7 +76,7 @@ test('a static peer that comes late is reached', async (t) => {
   t.is(late.wire.address()?.startsWith(`127.0.0.1:${port}#`), true)
 })
 
-test('eight nodes of a DHT: what one says or believes reaches all', async (t) => {
+test('statements and evidence reach all eight nodes of a DHT', async (t) => {
   const testnet = await createTestnet(6)
   t.teardown(() => testnet.destroy(), { order: Infinity })
   const network = makeNetwork()
@@ -91,7 +92,7 @@ test('eight nodes of a DHT: what one says or believes reaches all', async (t) =>
   t.is(head!.authority.believed.trust?.body.version, 2)
 })
 
-test('the walk heals a difference both ways, and then two rounds settle it', async (t) => {
+test('anti-entropy reconciles in both directions and then settles', async (t) => {
   const network = makeNetwork()
   const knows = [network.first]
   const one = await makeNode(t, network, { knows })
@@ -110,19 +111,19 @@ test('the walk heals a difference both ways, and then two rounds settle it', asy
   )
   await until('settled', () => three.wire.settled(sinceMs))
   t.is(three.wire.settled(steadyMs() + 1), false, 'not from now on')
-  t.is(one.wire.settled(sinceMs), false, 'strangers who dialled us settle nothing')
+  t.is(one.wire.settled(sinceMs), false, 'inbound strangers do not count')
   t.is(three.wire.coverage(new Uint8Array(32).fill(2), 0), 1_000_000)
-  t.is(three.wire.clockSkewMs(), null, 'two clocks are no median')
+  t.is(three.wire.clockSkewMs(), null, 'two peers are too few to estimate skew')
 })
 
-/** Without a trust a pool takes the network for an open one, where everybody sits. */
-const isSeated = ({ pool }: Node<Pool>, slot: number): boolean =>
+/** Without a trust statement the pool treats every node as a member, so check `isOpen` too. */
+const isEnrolled = ({ pool }: Node<Pool>, slot: number): boolean =>
   !pool.isOpen && pool.seatOf(pairOf(`node ${slot}`).key) !== null
 
-/** All of three slots are known to everybody, or one of them. */
+/** Replicate either all three memberships or just one. */
 for (const places of [undefined, { common: 1, others: 8 }]) {
-  const much = places === undefined ? 'all slots' : 'one slot'
-  test(`census and ${much} go from hand to hand, judged by the real pool`, async (t) => {
+  const label = places === undefined ? 'all slots' : 'one slot'
+  test(`census and ${label} propagate through the real pool`, async (t) => {
     await countEachOther(t, places)
   })
 }
@@ -141,12 +142,12 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
   const nodes: Node<Pool>[] = []
   for (const slot of [0, 1, 2]) {
     const nodePair = pairOf(`node ${slot}`)
-    const given = {
+    const deps = {
       network,
       makePool: ({ believed }: Authority) => new Pool(believed, places && { places })
     }
     const before = nodes.at(-1)?.wire.address()
-    const node = await makeNodeWith(t, given, {
+    const node = await makeNodeWith(t, deps, {
       knows: slot === 0 ? [network.first] : [],
       peers: before ? [before] : [],
       membership: membershipOf(network, slot, nodePair),
@@ -155,7 +156,7 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
     node.authority.onChange((believed) => node.pool.setContext({ believed }))
     nodes.push(node)
   }
-  await until('each sits', () => nodes.every(isSeated))
+  await until('all nodes are enrolled', () => nodes.every(isEnrolled))
   await until('slots everywhere', () =>
     nodes.every(({ pool }) =>
       pool.sets().some(({ ref, count }) => ref.type === 0 && count === (places?.common ?? 3))
@@ -170,13 +171,13 @@ async function countEachOther(t: TestContext, places?: PoolOptions['places']): P
       ttlS: 10_800,
       body: { tag: 'census', census } as const
     }
-    const said = signEvidence(network.id, pairOf(`node ${slot}`), draft, nowMs / 1_000)
-    t.is(wire.publish(said.wire).answer, 'accepted')
+    const evidence = signEvidence(network.id, pairOf(`node ${slot}`), draft, nowMs / 1_000)
+    t.is(wire.publish(evidence.wire).answer, 'accepted')
   })
   await until('three in the census everywhere', () =>
     nodes.every(({ pool }) => pool.members(nowMs).length === 3)
   )
-  t.ok(nodes.every((node) => nodes.every((_, slot) => isSeated(node, slot))))
+  t.ok(nodes.every((node) => nodes.every((_, slot) => isEnrolled(node, slot))))
   await until('certificates are shown', () =>
     nodes[1]!.wire.peers().every(({ member }) => member !== null)
   )

@@ -1,3 +1,4 @@
+/** Creates small signed networks and loopback gossip nodes for tests. */
 import { Authority } from '../../lib/authority/authority.ts'
 import { alloc, concat, copy, equal, fromText, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import type { Clock, Log } from '../../lib/base/ports.ts'
@@ -29,7 +30,7 @@ import { signStatement } from '../../lib/trust/sign.ts'
 
 import { MemoryDisk } from '../tools/memory-disk.ts'
 
-/** What the tests of the wire share: a small network with real statements, and ports in memory. */
+/** Derives a deterministic key pair from a name. */
 export const pairOf = (name: string): KeyPair => keyPairFromSeed(hash([fromText(name)]))
 export const nowMs = 1_760_000_000_000
 
@@ -37,7 +38,7 @@ export interface TestNetwork {
   readonly id: Bytes
   readonly signer: KeyPair
   readonly enrol: KeyPair
-  /** T1, T2 and an era, as they lie on the wire. */
+  /** Encoded statements: trust versions 1 and 2, and an era. */
   readonly first: Bytes
   readonly second: Bytes
   readonly era: Bytes
@@ -49,7 +50,7 @@ const role = (number: number, key: Bytes, label: string): Role => ({
   members: [{ key, label, draw: null, organisation: null }]
 })
 
-/** One signer, two trusts, an announced era; `access` as given. */
+/** Creates a network with one signer, two trust versions and an announced era. */
 export function makeNetwork(access: Trust['access'] = 'any'): TestNetwork {
   const [signer, enrol] = [pairOf('signer'), pairOf('enrol')]
   const trust: Trust = {
@@ -132,7 +133,7 @@ export function membershipOf({ id, enrol }: TestNetwork, slot: number, node: Key
 const testSet: SetRef = { type: 32, subject: alloc(8).fill(2), a: 0, b: 1, c: 0 }
 const noSet: SetRef = { type: 0, subject: alloc(8), a: 0, b: 0, c: 0 }
 
-/** A pool that takes everything: 0xff is a false statement, 0x75 a membership, 0x02 lazy. */
+/** A fake pool keyed on the first byte: 0xff is rejected, 0x75 is a membership, 0x02 is lazy. */
 class OpenPool implements EvidencePool {
   readonly items = new Map<string, { readonly id: Bytes; readonly wire: Bytes; ref: SetRef }>()
   offers = 0
@@ -179,21 +180,20 @@ interface Closer {
 
 export type NodeOptions = Partial<WireOptions> & {
   readonly knows?: readonly Bytes[]
-  /** Clock of the node; the date of these tests unless told. */
+  /** Defaults to the fixed test date. */
   readonly wallMs?: () => number
-  /** Time of its timers, if it is not the machine's. */
+  /** Defaults to real timers. */
   readonly timers?: Pick<Clock, 'steadyMs' | 'after'>
 }
 
-/** What a node that `makeNodeWith` makes is made of. */
 export interface NodeParts<P extends EvidencePool> {
   readonly network: Pick<TestNetwork, 'id'>
   readonly makePool: (authority: Authority) => P
-  /** What its peers are shown in place of its authority. */
+  /** Replaces the authority that peers see. */
   readonly shows?: (authority: Authority) => AuthorityRoom
 }
 
-/** A node of a network on loopback that takes any evidence, closed at the end of the test. */
+/** Starts a loopback node with a fake pool and closes it on teardown. */
 export function makeNode(
   t: Closer,
   network: TestNetwork,
@@ -202,13 +202,13 @@ export function makeNode(
   return makeNodeWith(t, { network, makePool: () => new OpenPool() }, options)
 }
 
-/** The same with the pool of its own. */
+/** Like `makeNode`, with a custom pool. */
 export async function makeNodeWith<P extends EvidencePool>(
   t: Closer,
-  given: NodeParts<P>,
+  deps: NodeParts<P>,
   options: NodeOptions = {}
 ): Promise<Node<P>> {
-  const { network, makePool } = given
+  const { network, makePool } = deps
   const { knows = [], wallMs = () => nowMs, timers = realClock(), ...rest } = options
   const events: { event: string; facts: object }[] = []
   const log: Log = (event, facts = {}) => events.push({ event, facts })
@@ -219,14 +219,14 @@ export async function makeNodeWith<P extends EvidencePool>(
   })
   for (const statement of knows) await authority.intake(statement, 'test')
   const pool = makePool(authority)
-  const room = given.shows?.(authority) ?? authority
+  const visible = deps.shows?.(authority) ?? authority
   const clock: Clock = {
     wallMs,
     steadyMs: () => timers.steadyMs(),
     after: (delayMs, fn) => timers.after(delayMs, fn)
   }
   const wire = new Wire(clock, realDice(), log, {
-    authority: room,
+    authority: visible,
     pool,
     options: {
       network: network.id,
@@ -247,12 +247,12 @@ export async function makeNodeWith<P extends EvidencePool>(
   return { wire, authority, pool, events }
 }
 
-/** Resolves once `holds` does; rejects after `limitMs`, naming what it waited for. */
-export async function until(what: string, holds: () => boolean, limitMs = 40_000): Promise<void> {
+/** Polls until `condition` is true; rejects after `limitMs`. */
+export async function until(label: string, condition: () => boolean, limitMs = 40_000): Promise<void> {
   const clock = realClock()
   const endMs = clock.steadyMs() + limitMs
-  while (!holds()) {
-    if (clock.steadyMs() > endMs) throw new Error(`waited ${limitMs} ms for: ${what}`)
+  while (!condition()) {
+    if (clock.steadyMs() > endMs) throw new Error(`waited ${limitMs} ms for: ${label}`)
     await new Promise((resolve) => setTimeout(resolve, 10))
   }
 }

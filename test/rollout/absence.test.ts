@@ -1,4 +1,4 @@
-// How long a node was away, as its own memory tells it, whatever its clock did.
+// Tests how a node detects a long absence from its stored state, despite clock jumps.
 import test from 'brittle'
 import { DAY, HOUR } from '../../lib/base/units.ts'
 import type { DecideInput } from '../../lib/rollout/decide/input.ts'
@@ -10,7 +10,7 @@ const world = new World({ nodes: 1 })
 const base = world.inputOf(world.nodes[0]!)
 const start = Math.ceil(base.nowMs / HOUR) * HOUR
 
-/** Takes one census at each of these times, after `start`, and gives the memory after each. */
+/** Records a census at each offset from `start` and returns the absence state after each. */
 function censuses(times: readonly number[], clockSkewMs: number | null = null) {
   let memory: RolloutMemory = base.memory
   return times.map((afterMs) => {
@@ -27,15 +27,15 @@ function censuses(times: readonly number[], clockSkewMs: number | null = null) {
 }
 
 const silent = (times: readonly number[], skewMs?: number | null) =>
-  censuses(times, skewMs).map((one) => one.silent)
+  censuses(times, skewMs).map((state) => state.silent)
 
-test('S45 more than a week away is an absence, for two censuses', (t) => {
+test('S45 a node offline for over a week withholds reports for two censuses', (t) => {
   t.alike(silent([0, 7 * DAY]), [false, false])
   const back = 7 * DAY + HOUR
   t.alike(silent([0, back, back + HOUR, back + 2 * HOUR]), [false, true, true, false])
 })
 
-test('S47 a clock that starts in the past and is set right is no absence', (t) => {
+test('S47 correcting a clock that started in the past is not an absence', (t) => {
   t.alike(silent([0, -90 * DAY, HOUR, 2 * HOUR]), [false, false, false, false])
   t.alike(
     silent([0, -90 * DAY, HOUR], 0),
@@ -44,6 +44,6 @@ test('S47 a clock that starts in the past and is set right is no absence', (t) =
   )
 })
 
-test('S47 a clock that was a year ahead silences nobody afterwards', (t) => {
+test('S47 a node reports again once a clock that was a year ahead is corrected', (t) => {
   t.alike(silent([0, 365 * DAY, 2 * HOUR, 3 * HOUR]), [false, true, false, false])
 })

@@ -10,14 +10,14 @@ import { plan } from '../rollout.ts'
 import type { Show } from '../show.ts'
 
 const era = 'mesh-2'
-const patienceMs = 120_000
+const timeoutMs = 120_000
 const blockMs = 200
 /** Two of five follow a channel that has no release with the era yet. */
 const nodes = 5
 const lateFrom = 3
 
-/** What an app of the fleet answers. */
-interface Answer {
+/** The chain app's HTTP response. */
+interface AppResponse {
   readonly version: string
   readonly rules: string
   readonly switches: readonly { readonly height: number; readonly ms: number }[]
@@ -28,16 +28,16 @@ export interface EraOutcome {
   readonly nodes: number
   /** Nodes that warned that their release lacks the era. */
   readonly warned: number
-  /** Share of the fleet before and after the two were upgraded, in per cent. */
+  /** Percentage of the fleet supporting the era, before and after the upgrade. */
   readonly shareBefore: number
   readonly shareAfter: number
-  /** What `era date` said while too few supported it. */
+  /** The error from `era date` while support was too low. */
   readonly refused: string
   readonly switched: number
   readonly height: number
-  /** Heights at which apps switched: one, if all is well. */
+  /** Distinct heights at which apps switched; exactly one is expected. */
   readonly heights: readonly number[]
-  /** Between the date and the last app that switched, and between the first and the last. */
+  /** Time to the last switch from the due time (`lateMs`) and from the first (`spreadMs`). */
   readonly lateMs: number
   readonly spreadMs: number
 }
@@ -46,51 +46,51 @@ export interface EraOutcome {
 export class EraStory {
   readonly #root: string
   readonly #bootstrap: string
-  readonly #show: Show
+  readonly #reporter: Show
   readonly #genesisMs = Date.now()
-  /** How long people and peers took for a word and for a refused one. */
+  /** Duration of the earlier publish commands, used to choose a reachable date. */
   #tookMs = 0
   fleet: Fleet | null = null
 
-  constructor(root: string, bootstrap: string, show: Show) {
+  constructor(root: string, bootstrap: string, reporter: Show) {
     this.#root = root
     this.#bootstrap = bootstrap
-    this.#show = show
+    this.#reporter = reporter
   }
 
   async run(): Promise<EraOutcome> {
-    const [old, able] = [await this.#lay('1.0.0', []), await this.#lay('1.1.0', [era])]
-    this.#say('three signers found a network; three nodes run 1.1.0, two run 1.0.0 without the era')
+    const [old, supporting] = [await this.#writeRelease('1.0.0', []), await this.#writeRelease('1.1.0', [era])]
+    this.#report('creating a network: three nodes run 1.1.0, two run 1.0.0 without era support')
     const ceremony = await Ceremony.found(this.#root, this.#bootstrap)
     await ceremony.invite(nodes)
     await ceremony.release(old, { plan, seeds: 0 })
-    await ceremony.release(able, { plan, seeds: 0, channel: 'early' })
+    await ceremony.release(supporting, { plan, seeds: 0, channel: 'early' })
     const fleet = await this.#launch(ceremony, (on) => on('1.0.0') === 2 && on('1.1.0') === 3)
 
     const announce = ['era', 'announce', era, '--censuses', '1']
     await this.#timed(async () => await ceremony.decide('announce', announce))
     await this.#until('warnings', () => {
       const heard = fleet.members.every(({ status }) => eraOf(status)?.voices === nodes)
-      return heard && fleet.members.filter(lacks).length === nodes - lateFrom
+      return heard && fleet.members.filter(lacksSupport).length === nodes - lateFrom
     })
     const warned = await this.#warnings()
     const shareBefore = shareOf(fleet)
-    this.#say(`era ${era} is announced: ${warned} nodes warn, ${shareBefore} % support it`)
+    this.#report(`era ${era} is announced: ${warned} nodes warn, ${shareBefore} % support it`)
 
     const refused = await this.#timed(async () => await this.#refusal(ceremony))
-    this.#say(`a date is refused: ${refused}`)
-    await ceremony.release(able, { plan, seeds: 1 })
+    this.#report(`scheduling refused: ${refused}`)
+    await ceremony.release(supporting, { plan, seeds: 1 })
     await this.#until('upgrade of the two', () => fleet.on('1.1.0') === nodes)
     await this.#until('a share of all', () => shareOf(fleet) === 100)
     const shareAfter = shareOf(fleet)
-    this.#say(`the two are upgraded: ${shareAfter} % support it`)
+    this.#report(`remaining nodes upgraded: ${shareAfter} % support the era`)
 
     const height = await this.#date(ceremony, fleet)
-    this.#say(`it is dated: block ${height}, ${this.#leftS(height)} s from now`)
+    this.#report(`scheduled for block ${height}, ${this.#leftS(height)} s from now`)
     await this.#until('the switch', () =>
       fleet.members.every(({ status }) => eraOf(status)?.phase === 'active')
     )
-    return await this.#judge({ height, warned, shareBefore, shareAfter, refused })
+    return await this.#evaluate({ height, warned, shareBefore, shareAfter, refused })
   }
 
   async #timed<T>(work: () => Promise<T>): Promise<T> {
@@ -100,7 +100,7 @@ export class EraStory {
     return done
   }
 
-  async #lay(version: string, eras: readonly string[]): Promise<Shipped> {
+  async #writeRelease(version: string, eras: readonly string[]): Promise<Shipped> {
     const folder = join(this.#root, `chain-${version}`)
     await makeTree(folder, 'chain', { version, start: ['node', 'server.mjs', version], eras })
     return { label: version, folder }
@@ -132,7 +132,7 @@ export class EraStory {
     return fleet
   }
 
-  /** What the logs say: a warning is for who reads them, not only for who asks. */
+  /** Counts the nodes that logged the warning. */
   async #warnings(): Promise<number> {
     const logs = (this.fleet?.members ?? []).map(
       async ({ home }) => await readFile(join(home, 'node.log'), 'utf8')
@@ -142,50 +142,50 @@ export class EraStory {
   }
 
   async #refusal(ceremony: Ceremony): Promise<string> {
-    const words = ['era', 'date', era, '--at-counter', 'height:1000000']
-    const ended = await tryPublish(ceremony.publisher, [...words, ...ceremony.network])
+    const args = ['era', 'date', era, '--at-counter', 'height:1000000']
+    const ended = await tryPublish(ceremony.publisher, [...args, ...ceremony.network])
     const { code, message } = ended.final ?? { code: null, message: ended.stderr }
     if (ended.exit === 40 && code === 'ERA_SHARE_LOW') return message ?? ''
     throw new Error(`a date for 60 % was not refused: exit ${ended.exit} ${message ?? ''}`)
   }
 
-  /** Far enough ahead for three people and five nodes on this machine, whatever its speed. */
+  /** Schedules the era far enough ahead for this machine to sign and propagate it. */
   async #date(ceremony: Ceremony, fleet: Fleet): Promise<number> {
     const height = this.#heightAt(Date.now() + 5_000 + 1.5 * this.#tookMs)
-    const words = ['era', 'date', era, '--at-counter', `height:${height}`]
-    await ceremony.decide('date', [...words, ...ceremony.network])
+    const args = ['era', 'date', era, '--at-counter', `height:${height}`]
+    await ceremony.decide('date', [...args, ...ceremony.network])
     await this.#until('the date on every node', () =>
       fleet.members.every(({ status }) => eraOf(status)?.phase !== 'announced')
     )
     if (this.#leftS(height) > 0) return height
-    throw new Error('this machine is too slow for the demo: the date was over before it was heard')
+    throw new Error('this machine is too slow: the era was due before all nodes knew its date')
   }
 
-  async #judge(
-    seen: Pick<EraOutcome, 'height' | 'warned' | 'shareBefore' | 'shareAfter' | 'refused'>
+  async #evaluate(
+    result: Pick<EraOutcome, 'height' | 'warned' | 'shareBefore' | 'shareAfter' | 'refused'>
   ): Promise<EraOutcome> {
     const { members = [] } = this.fleet ?? {}
-    const answers = await Promise.all(members.map(ask))
+    const answers = await Promise.all(members.map(queryApp))
     const switches = answers.flatMap(({ rules, switches: own }) => (rules === era ? own : []))
     const times = switches.map(({ ms }) => ms)
-    const dueMs = this.#genesisMs + seen.height * blockMs
+    const dueMs = this.#genesisMs + result.height * blockMs
     const lateMs = Math.max(...times) - dueMs
     const spreadMs = Math.max(...times) - Math.min(...times)
-    const heights = [...new Set(switches.map((one) => one.height))]
-    const isOne = heights.length === 1 && heights[0] === seen.height
+    const heights = [...new Set(switches.map((change) => change.height))]
+    const isOne = heights.length === 1 && heights[0] === result.height
     const ok = switches.length === nodes && lateMs <= 2_000 && spreadMs <= 2_000 && isOne
     const counts = { nodes, switched: switches.length, heights }
-    return { ok, ...seen, ...counts, lateMs, spreadMs }
+    return { ok, ...result, ...counts, lateMs, spreadMs }
   }
 
-  async #until(what: string, reached: () => boolean): Promise<void> {
-    const deadline = performance.now() + patienceMs
+  async #until(phase: string, reached: () => boolean): Promise<void> {
+    const deadline = performance.now() + timeoutMs
     for (;;) {
       await this.fleet?.refresh()
-      if (this.fleet !== null) this.#show.fleet(this.fleet, null, { phase: what })
+      if (this.fleet !== null) this.#reporter.fleet(this.fleet, null, { phase })
       if (reached()) return
       if (performance.now() > deadline) {
-        throw new Error(`${what} did not come about in ${patienceMs / 1_000} s`)
+        throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${phase}`)
       }
       await new Promise((resolve) => setTimeout(resolve, 300))
     }
@@ -199,12 +199,12 @@ export class EraStory {
     return Math.round((this.#genesisMs + height * blockMs - Date.now()) / 1_000)
   }
 
-  #say(text: string): void {
-    this.#show.step(text, { phase: 'era' })
+  #report(text: string): void {
+    this.#reporter.step(text, { phase: 'era' })
   }
 }
 
-function lacks({ status }: Member): boolean {
+function lacksSupport({ status }: Member): boolean {
   return eraOf(status)?.supported === false
 }
 
@@ -212,27 +212,27 @@ function eraOf(status: Member['status']) {
   return status?.eras.find(({ name }) => name === era)
 }
 
-/** In per cent, as the first node tells it. */
+/** The support percentage reported by the first node. */
 function shareOf(fleet: Fleet): number {
   return (eraOf(fleet.members[0]?.status ?? null)?.sharePpm ?? 0) / 10_000
 }
 
-async function ask({ port }: Member): Promise<Answer> {
+async function queryApp({ port }: Member): Promise<AppResponse> {
   const response = await fetch(`http://127.0.0.1:${port}/`)
-  // The shape is that of our own program in fixtures/apps/chain.
-  return (await response.json()) as Answer
+  // Cast: the response comes from fixtures/apps/chain.
+  return (await response.json()) as AppResponse
 }
 
-/** The closing table. */
-export function eraRows(seen: EraOutcome, seconds: number): readonly (readonly [string, string])[] {
+/** Rows of the summary table. */
+export function eraRows(result: EraOutcome, seconds: number): readonly (readonly [string, string])[] {
   return [
-    ['nodes', `${seen.nodes}, two of them first without the era`],
-    ['warned', `${seen.warned} nodes, from the announcement on`],
-    ['share', `${seen.shareBefore} % at first, ${seen.shareAfter} % after the upgrade`],
-    ['refused', seen.refused],
-    ['switched', `${seen.switched} of ${seen.nodes}, at block ${seen.heights.join(', ')}`],
-    ['on time', `the last ${seen.lateMs} ms after block ${seen.height} was due`],
-    ['together', `${seen.spreadMs} ms between the first and the last`],
-    ['result', `${seen.ok ? 'all held' : 'something did not hold'}, in ${seconds} s`]
+    ['nodes', `${result.nodes}, two of them first without the era`],
+    ['warned', `${result.warned} nodes, from the announcement on`],
+    ['share', `${result.shareBefore} % at first, ${result.shareAfter} % after the upgrade`],
+    ['refused', result.refused],
+    ['switched', `${result.switched} of ${result.nodes}, at block ${result.heights.join(', ')}`],
+    ['on time', `the last ${result.lateMs} ms after block ${result.height} was due`],
+    ['together', `${result.spreadMs} ms between the first and the last`],
+    ['result', `${result.ok ? 'passed' : 'FAILED'} in ${seconds} s`]
   ]
 }

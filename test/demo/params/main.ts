@@ -1,6 +1,6 @@
 /**
- * New parameters on five real nodes, while their apps serve; then bad ones, which the gate stops
- * and which are undone. `npm run demo:params -- [--nodes N] [--json] [--keep]`.
+ * Updates parameters on five running nodes, then publishes bad ones that the gate halts and rolls
+ * back. `npm run demo:params -- [--nodes N] [--json] [--keep]`.
  */
 import { Ceremony } from '../ceremony.ts'
 import { Fleet } from '../fleet.ts'
@@ -21,14 +21,14 @@ if (!Number.isInteger(nodes) || nodes < 2 || nodes > 20) {
   process.stderr.write(`demo-params: error: --nodes needs a whole number from 2 to 20\n`)
   process.exit(2)
 }
-const show = new Show(values.json)
-const about = { name: 'demo-params', keep: values.keep }
-process.exitCode = await onStage(show, about, async ({ root, bootstrap }) => {
-  show.step('three signers make a network in which any two may release', { phase: 'ceremony' })
+const reporter = new Show(values.json)
+const options = { name: 'demo-params', keep: values.keep }
+process.exitCode = await onStage(reporter, options, async ({ root, bootstrap }) => {
+  reporter.step('creating a network with three signers, 2 of 3', { phase: 'ceremony' })
   const ceremony = await Ceremony.found(root, bootstrap)
   await ceremony.invite(nodes)
   const fleet = await Fleet.lay({ root, nodes, inviteFile: ceremony.inviteFile, bootstrap })
   const world = { root, bootstrap, ceremony, fleet }
-  const outcome = await new ParamsStory(world, (text, facts) => show.step(text, facts)).run()
+  const outcome = await new ParamsStory(world, (text, facts) => reporter.step(text, facts)).run()
   return { outcome, rows: (seconds) => paramsRows(outcome, seconds) }
 })

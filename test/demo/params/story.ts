@@ -14,17 +14,17 @@ import type { Member } from '../fleet.ts'
 import { Load } from '../load.ts'
 import type { Shipped } from '../releases.ts'
 
-/** A bad value shows after three seconds: a node is good later, or the next ones go before that. */
+/** A bad value takes three seconds to show, so the checkpoint that passes a node is later. */
 const plan = {
   ...quickPlan,
   gate: { ...quickPlan.gate, checkpoints: ['1s', '5s', '7s', '30s', '60s'] }
 }
 
-/** What one release of parameters came to. */
+/** The result of one parameter release. */
 export interface ParamsSeen {
-  /** Apps that have the parameters that should be in force. */
+  /** Apps using the expected parameters. */
   readonly inForce: number
-  /** Apps that were started anew: none should be. */
+  /** Apps that restarted; expected to be 0. */
   readonly restarted: number
   readonly seconds: number
 }
@@ -38,26 +38,23 @@ export interface ParamsOutcome {
   readonly lost: number
 }
 
-/** Says a step, with the same in facts. */
-type Tell = (text: string, facts: { readonly phase: string }) => void
+/** Reports a step as text and structured facts. */
+type ReportStep = (text: string, facts: { readonly phase: string }) => void
 
 const withinMs = 180_000
 
-/**
- * A fleet whose apps are given new parameters while they serve, and then bad ones, which the gate
- * stops. Nobody is started anew.
- */
+/** Publishes good and then bad parameters to a serving fleet, without restarting any app. */
 export class ParamsStory {
   readonly #world: World
-  readonly #tell: Tell
+  readonly #report: ReportStep
   #pids: readonly number[] = []
-  /** What is good, and stays. */
+  /** Label and greeting of the last good release. */
   #label = ''
   #greeting = ''
 
-  constructor(world: World, tell: Tell) {
+  constructor(world: World, report: ReportStep) {
     this.#world = world
-    this.#tell = tell
+    this.#report = report
   }
 
   async run(): Promise<ParamsOutcome> {
@@ -78,21 +75,21 @@ export class ParamsStory {
     return { ok, nodes, good, bad, lost: load.lost }
   }
 
-  /** The program with its first parameters, on every node. */
+  /** Installs the app and its initial parameters on every node. */
   async install(): Promise<void> {
     const { members } = this.#world.fleet
-    await installFirst(this.#world, await this.#lay('1.0.0', 'hello', 0))
+    await installFirst(this.#world, await this.#writeRelease('1.0.0', 'hello', 0))
     this.#pids = members.map(pidOf)
     ;[this.#label, this.#greeting] = ['1.0.0', 'hello']
-    this.#tell(`${members.length} nodes run 1.0.0 and answer "hello"`, { phase: 'installed' })
+    this.#report(`${members.length} nodes run 1.0.0 and answer "hello"`, { phase: 'installed' })
   }
 
   async #good(): Promise<ParamsSeen> {
-    const shipped = await this.#lay('1.1.0', 'good day', 1)
+    const shipped = await this.#writeRelease('1.1.0', 'good day', 1)
     const { ceremony, fleet } = this.#world
     const begun = performance.now()
     const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
-    this.#tell(`${shipped.label} is published: the same code, another greeting`, { phase: 'good' })
+    this.#report(`${shipped.label} is published: the same code, another greeting`, { phase: 'good' })
     await until(
       fleet,
       `rollout of ${shipped.label}`,
@@ -102,16 +99,16 @@ export class ParamsStory {
       withinMs
     )
     ;[this.#label, this.#greeting] = [shipped.label, 'good day']
-    return await this.#seen(begun)
+    return await this.#collectResult(begun)
   }
 
-  /** A value within the schema that makes an app fail at its work. */
+  /** Publishes a schema-valid value that makes the app's tasks fail. */
   async bad(): Promise<ParamsOutcome['bad']> {
-    const shipped = await this.#lay('1.2.0', 'oh', 60)
+    const shipped = await this.#writeRelease('1.2.0', 'oh', 60)
     const { ceremony, fleet } = this.#world
     const begun = performance.now()
     const release = await ceremony.release(shipped, { plan, seeds: this.#seeds, kind: 'params' })
-    this.#tell(`${shipped.label} is published: 60 of 100 pieces of work fail with it`, {
+    this.#report(`${shipped.label} is published: it makes 60 % of tasks fail`, {
       phase: 'bad'
     })
     const isHalted = (member: Member): boolean => phaseOf(member, release) === 'halted'
@@ -124,14 +121,14 @@ export class ParamsStory {
     const exposed = fleet.members.filter(({ status }) =>
       status?.attempts.some((attempt) => attempt.release === release)
     )
-    return { ...(await this.#seen(begun)), exposed: exposed.length, halted: true }
+    return { ...(await this.#collectResult(begun)), exposed: exposed.length, halted: true }
   }
 
-  /** Asks the apps themselves, and not their nodes. */
-  async #seen(begunMs: number): Promise<ParamsSeen> {
+  /** Queries the apps directly rather than trusting node status. */
+  async #collectResult(begunMs: number): Promise<ParamsSeen> {
     const { members } = this.#world.fleet
     const answers = await Promise.all(
-      members.map(async ({ port }) => JSON.parse(await ask(port)) as Answer)
+      members.map(async ({ port }) => JSON.parse(await ask(port)) as AppResponse)
     )
     return {
       inForce: answers.filter(({ greeting }) => greeting === this.#greeting).length,
@@ -144,18 +141,18 @@ export class ParamsStory {
     return Math.min(2, this.#world.fleet.members.length)
   }
 
-  /** The program of the fixtures, its label and its parameters. */
-  async #lay(label: string, greeting: string, failing: number): Promise<Shipped> {
+  /** Writes the fixture app with the given label and parameters. */
+  async #writeRelease(label: string, greeting: string, failing: number): Promise<Shipped> {
     const folder = join(this.#world.root, 'releases', label)
-    // Watched so long that a slow machine sees the failure before it would call the release good.
+    // Observe long enough for a slow machine to detect the failure.
     await makeTree(folder, 'tunable', { version: label, handover: { observe: 6 } })
     await writeFile(join(folder, 'params.json'), JSON.stringify({ greeting, failing }))
     return { label, folder }
   }
 }
 
-/** What `fixtures/apps/tunable` answers. */
-interface Answer {
+/** The response of `fixtures/apps/tunable`. */
+interface AppResponse {
   readonly pid: number
   readonly greeting: string
 }
@@ -164,20 +161,20 @@ function pidOf({ status }: Member): number {
   return status?.app?.pid ?? 0
 }
 
-/** The closing table. */
+/** Rows of the summary table. */
 export function paramsRows(
   { ok, nodes, good, bad, lost }: ParamsOutcome,
   seconds: number
 ): readonly (readonly [string, string])[] {
   return [
-    ['new parameters', `in force in ${good.inForce} of ${nodes} apps`],
-    ['  started anew', `${good.restarted}`],
+    ['new parameters', `active in ${good.inForce} of ${nodes} apps`],
+    ['  restarted', `${good.restarted}`],
     ['  took', `${good.seconds} s`],
     ['bad parameters', `${bad.exposed} exposed, ${bad.halted ? 'halted' : 'NOT halted'}`],
-    ['  undone', `the ones before are in force in ${bad.inForce} of ${nodes} apps`],
-    ['  started anew', `${bad.restarted}`],
+    ['  undone', `previous values active in ${bad.inForce} of ${nodes} apps`],
+    ['  restarted', `${bad.restarted}`],
     ['  took', `${bad.seconds} s`],
     ['requests lost', `${lost}`],
-    ['all held', ok ? `yes, in ${seconds} s` : 'NO']
+    ['passed', ok ? `yes, in ${seconds} s` : 'NO']
   ]
 }
