@@ -1,4 +1,4 @@
-// Attestations and first installs: what builders say, and what a node with nothing installed takes.
+// Tests build attestation requirements and the choice of release for a first install.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -11,8 +11,8 @@ import { World, type WorldNode, type WorldOptions } from './world.ts'
 const build = { build: { members: [11, 12, 13], threshold: 2 } }
 const artifacts = [makeArtifact(1, 'linux-x64'), makeArtifact(2, 'linux-arm64')]
 
-function policy(more: object = {}) {
-  return readPolicyFile({ plan: 'small', ...more }, { nodes: 3 }).policy
+function policy(overrides: object = {}) {
+  return readPolicyFile({ plan: 'small', ...overrides }, { nodes: 3 }).policy
 }
 
 interface Fleet {
@@ -23,17 +23,17 @@ interface Fleet {
 }
 
 /** Three nodes on the first of two releases; the second is not attested yet. */
-function fleet(options: Partial<WorldOptions> = { roles: build }, more: object = {}): Fleet {
+function fleet(options: Partial<WorldOptions> = { roles: build }, overrides: object = {}): Fleet {
   const world = new World({ nodes: 3, ...options })
   const first = world.release(1, policy(), { artifacts })
   world.installed(first)
   world.run(5 * SECOND)
-  const next = world.release(2, policy(more), { artifacts })
+  const next = world.release(2, policy(overrides), { artifacts })
   return { world, first, next, node: world.nodes[0]! }
 }
 
-/** Builder `by` says what the artifact at `index` came out as: 0 is this machine's. */
-function says(
+/** Publishes builder `by`'s attestation for an artifact. Index 0 is the nodes' platform. */
+function publishAttestation(
   world: World,
   release: Bytes,
   by: number,
@@ -57,98 +57,98 @@ function evidenceIdOf(world: World, release: Bytes, index: number): Bytes {
   return conflicts[0]?.id ?? idOf(0)
 }
 
-function attested(decision: Decision | null): Decision['conditions'][number] {
+function attestCondition(decision: Decision | null): Decision['conditions'][number] {
   return decision!.conditions.find(({ id }) => id === 'attestations')!
 }
 
-test('S54 nobody moves until as many organisations attest as the trust asks for', (t) => {
+test('S54 no node upgrades until enough organisations attest', (t) => {
   const { world, node, next } = fleet()
   world.run(HOUR)
   t.is(world.running(next), 0)
-  const none = attested(node.decision)
+  const none = attestCondition(node.decision)
   t.alike([none.ok, none.code], [false, 'ATTEST_QUORUM_NOT_MET'])
   t.is(none.text, '0 of 2 organisations attest')
-  says(world, next, 11)
-  says(world, next, 12, { index: 1 })
+  publishAttestation(world, next, 11)
+  publishAttestation(world, next, 12, { index: 1 })
   world.run(HOUR)
-  t.is(world.running(next), 0, 'one, and another one for a platform that is not this one')
-  t.alike([attested(node.decision).have, attested(node.decision).need], [1, 2])
-  says(world, next, 12)
+  t.is(world.running(next), 0, 'an attestation for another platform does not count')
+  t.alike([attestCondition(node.decision).have, attestCondition(node.decision).need], [1, 2])
+  publishAttestation(world, next, 12)
   world.run(3 * HOUR)
   t.is(world.running(next), 3)
 })
 
-test('S55 a builder who got another tree blocks, until a resume names the dispute', (t) => {
+test('S55 a conflicting attestation blocks the release until a resume lifts it', (t) => {
   const { world, node, next } = fleet()
-  for (const by of [11, 12]) says(world, next, by)
-  const dispute = says(world, next, 13, { tree: idOf(99) })
+  for (const by of [11, 12]) publishAttestation(world, next, by)
+  const dispute = publishAttestation(world, next, 13, { tree: idOf(99) })
   world.run(HOUR)
-  t.is(world.running(next), 0, 'although the number is reached')
-  t.is(attested(node.decision).code, 'ATTEST_CONFLICT')
-  t.is(attested(node.decision).text, 'p13 of org-13 attests another tree')
+  t.is(world.running(next), 0, 'even with enough attestations')
+  t.is(attestCondition(node.decision).code, 'ATTEST_CONFLICT')
+  t.is(attestCondition(node.decision).text, 'p13 of org-13 attests another tree')
   world.control(next, { action: 'resume', resume: 1, lifts: [dispute] })
   world.run(3 * HOUR)
   t.is(world.running(next), 3)
 })
 
-test('S55 a dispute in mid-rollout: who switched stays, nobody else switches', (t) => {
+test('S55 a conflict during a rollout stops further upgrades', (t) => {
   const { world, next } = fleet()
-  for (const by of [11, 12]) says(world, next, by)
+  for (const by of [11, 12]) publishAttestation(world, next, by)
   world.run(3 * HOUR, () => world.running(next) === 1)
-  says(world, next, 13, { tree: idOf(99) })
+  publishAttestation(world, next, 13, { tree: idOf(99) })
   world.run(3 * HOUR)
   t.is(world.running(next), 1)
-  const waits = world.nodes.filter(({ decision }) => decision?.act.tag === 'undo')
-  t.is(waits.length, 0, 'a dispute takes nothing back')
+  const rollingBack = world.nodes.filter(({ decision }) => decision?.act.tag === 'undo')
+  t.is(rollingBack.length, 0, 'no rollback')
 })
 
-test('the number is the largest of what trust, policy and this operator ask for', (t) => {
+test('the required count is the maximum of the trust, policy and operator settings', (t) => {
   const { world, node, next } = fleet({ roles: build }, { attest: 3 })
   const needOf = (own: number) => {
     const input = world.inputOf(node)
-    return attested(world.decide({ ...input, self: { ...input.self, attest: own } })).need
+    return attestCondition(world.decide({ ...input, self: { ...input.self, attest: own } })).need
   }
   t.is(needOf(0), 3, 'the policy asks for more than the trust')
   t.is(needOf(5), 5, 'the operator for more than both')
-  for (const by of [11, 12, 13]) says(world, next, by)
+  for (const by of [11, 12, 13]) publishAttestation(world, next, by)
   world.run(5 * MINUTE)
-  t.is(attested(node.decision).text, '3 of 3 organisations attest (org-11, org-12, org-13)')
-  const { world: plain, node: one } = fleet({})
+  t.is(attestCondition(node.decision).text, '3 of 3 organisations attest (org-11, org-12, org-13)')
+  const { world: plain, node: plainNode } = fleet({})
   plain.run(MINUTE)
-  t.is(attested(one.decision).text, 'no attestation asked for')
-  const input = plain.inputOf(one)
+  t.is(attestCondition(plainNode.decision).text, 'no attestation asked for')
+  const input = plain.inputOf(plainNode)
   const strict = plain.decide({ ...input, self: { ...input.self, attest: 1 } })
-  t.is(attested(strict).code, 'ATTEST_QUORUM_NOT_MET', 'nobody builds in this network')
+  t.is(attestCondition(strict).code, 'ATTEST_QUORUM_NOT_MET', 'the network has no builders')
 })
 
-/** What a node with nothing installed would fetch. */
-function firstOf(world: World, node: WorldNode): string | null {
+/** The release that a node with nothing installed would fetch. */
+function firstInstallChoice(world: World, node: WorldNode): string | null {
   const decision = world.decide({ ...world.inputOf(node), memory: world.nodes[0]!.memory })
   return decision.act.tag === 'fetch' ? toHex(decision.act.release) : null
 }
 
-test('S46 S104 a first install passes over a braked release, while there is another', (t) => {
+test('S46 S104 a first install skips a braked release', (t) => {
   const { world, first, next } = fleet({})
   world.run(4 * HOUR, () => world.nodes.every(({ decision }) => decision?.completed.length === 2))
   const fresh = world.addNode()
-  t.is(firstOf(world, fresh), toHex(next), 'the newest completed')
+  t.is(firstInstallChoice(world, fresh), toHex(next), 'the newest completed')
   world.brake(next, DAY)
-  t.is(firstOf(world, fresh), toHex(first), 'the one before it')
+  t.is(firstInstallChoice(world, fresh), toHex(first), 'the one before it')
   world.brake(first, DAY)
-  t.is(firstOf(world, fresh), null, 'both are braked: it waits')
+  t.is(firstInstallChoice(world, fresh), null, 'both are braked: it waits')
   const decision = world.decide({ ...world.inputOf(fresh), memory: world.nodes[0]!.memory })
   t.alike(decision.about, next)
   t.is(decision.conditions.find(({ ok }) => ok === false)?.id, 'brake')
   world.nowMs += DAY
-  t.is(firstOf(world, fresh), toHex(next), 'a day later it goes on')
+  t.is(firstInstallChoice(world, fresh), toHex(next), 'the brakes have expired')
 })
 
-test('S46 a first install passes over a paused release too, and an aborted one for good', (t) => {
+test('S46 a first install skips paused and aborted releases', (t) => {
   const { world, first, next } = fleet({})
   world.run(4 * HOUR, () => world.nodes.every(({ decision }) => decision?.completed.length === 2))
   const fresh = world.addNode()
   world.control(next, { action: 'pause' })
-  t.is(firstOf(world, fresh), toHex(first))
+  t.is(firstInstallChoice(world, fresh), toHex(first))
   world.control(next, { action: 'abort' })
-  t.is(firstOf(world, fresh), toHex(first))
+  t.is(firstInstallChoice(world, fresh), toHex(first))
 })

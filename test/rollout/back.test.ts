@@ -1,4 +1,4 @@
-// Who was away for long is no reporter at first; nights and weekends are no absence.
+// A node returning from a long absence does not report at first. Short downtime is exempt.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -14,8 +14,8 @@ function fleet(nodes: number): World {
   return world
 }
 
-/** All are switched off for `forMs`, but for those who only went on. */
-function goOff(world: World, forMs: number, stays: (node: WorldNode) => boolean = () => false) {
+/** Simulates `forMs` of downtime for all nodes except those matching `stays`. */
+function goOffline(world: World, forMs: number, stays: (node: WorldNode) => boolean = () => false) {
   world.nowMs += forMs
   for (const node of world.nodes) {
     const { census } = node.memory
@@ -37,64 +37,64 @@ function enrolled({ said }: World, sinceMs: number): ReadonlyMap<number, number>
   return out
 }
 
-const isOver =
+const isCompleted =
   ({ nodes }: World, release: Bytes) =>
   () =>
     nodes.every(({ memory }) => memory.runs[toHex(release)]?.phase === 'completed')
 
-test('S45 away for nine days: no report for two censuses, then like everybody', patient, (t) => {
+test('S45 after nine days offline a node reports only after two censuses', patient, (t) => {
   const world = fleet(80)
-  goOff(world, 9 * DAY, isUp)
+  goOffline(world, 9 * DAY, isUp)
   const sinceMs = world.nowMs
   const release = world.release(2, minutes(80))
   const quietMs = 2 * HOUR - (sinceMs % HOUR)
   world.run(quietMs - 1)
   const first = [...enrolled(world, sinceMs).keys()]
-  t.ok(first.length > 10, `${first.length} of those who stayed report at once`)
+  t.ok(first.length > 10, `${first.length} nodes that stayed online report at once`)
   t.ok(first.every((index) => index % 2 === 0))
   const waiting = world.nodes.flatMap(({ decision }) => decision?.conditions ?? [])
   t.ok(waiting.some(({ ok, text }) => ok === false && text.startsWith('away for more than a week')))
-  // a daemon that starts again knows it still
+  // The absence survives a daemon restart.
   for (const node of world.nodes) node.memory = JSON.parse(JSON.stringify(node.memory))
-  world.run(12 * HOUR, isOver(world, release))
-  t.ok(isOver(world, release)(), 'nobody waited for ever')
+  world.run(12 * HOUR, isCompleted(world, release))
+  t.ok(isCompleted(world, release)(), 'the rollout completes')
   const later = [...enrolled(world, sinceMs)].filter(([index]) => index % 2 === 1)
-  t.ok(later.length > 0, `${later.length} of those who were away report later`)
+  t.ok(later.length > 0, `${later.length} returning nodes report later`)
   t.ok(later.every(([, afterMs]) => afterMs >= quietMs))
 })
 
-test('S45 nights, weekends and a first start are no absence', patient, (t) => {
+test('S45 nights, weekends and a first start do not count as absence', patient, (t) => {
   for (const hours of [0, 14, 6 * 24]) {
     const world = fleet(60)
-    goOff(world, hours * HOUR)
+    goOffline(world, hours * HOUR)
     const sinceMs = world.nowMs
     const release = world.release(2, minutes(60))
-    world.run(HOUR, isOver(world, release))
-    t.ok(isOver(world, release)(), `${hours} hours: over after ${world.nowMs - sinceMs} ms`)
+    world.run(HOUR, isCompleted(world, release))
+    t.ok(isCompleted(world, release)(), `${hours} hours: over after ${world.nowMs - sinceMs} ms`)
   }
 })
 
-test('S45 a whole fleet that was away for a month gets its release all the same', patient, (t) => {
+test('S45 a fleet that was offline for a month still completes a rollout', patient, (t) => {
   const world = fleet(60)
-  goOff(world, 30 * DAY)
+  goOffline(world, 30 * DAY)
   const release = world.release(2, minutes(60))
   const sinceMs = world.nowMs
-  world.run(12 * HOUR, isOver(world, release))
-  t.ok(isOver(world, release)())
+  world.run(12 * HOUR, isCompleted(world, release))
+  t.ok(isCompleted(world, release)())
   t.ok(Math.min(...enrolled(world, sinceMs).values()) > HOUR)
   const next = world.release(3, minutes(60))
   world.run(12 * HOUR, () => world.running(next) > 0)
-  goOff(world, 30 * DAY)
-  world.run(12 * HOUR, isOver(world, next))
-  t.ok(isOver(world, next)(), 'also when it went in the midst of a stage')
+  goOffline(world, 30 * DAY)
+  world.run(12 * HOUR, isCompleted(world, next))
+  t.ok(isCompleted(world, next)(), 'also after an outage during a stage')
 })
 
-test('S45 a small fleet asks everybody, wherever it was', (t) => {
+test('S45 in a small fleet a returning node reports immediately', (t) => {
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
   const world = new World({ nodes: 1 })
   world.installed(world.release(1, policy))
   world.run(MINUTE)
-  goOff(world, 300 * DAY)
+  goOffline(world, 300 * DAY)
   const release = world.release(2, policy)
   world.run(HOUR)
   t.is(world.running(release), 1)

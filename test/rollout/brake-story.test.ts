@@ -1,6 +1,5 @@
-// A story. On Friday evening somebody who holds one brake key sees trouble and pulls it; nobody
-// else is awake. On Saturday night the brake lapses. What then happens depends on what the fleet
-// has seen by itself, and never on who was asleep.
+// One signer brakes a rollout and the brake expires unattended. What happens next depends only on
+// the evidence the fleet has collected.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -25,23 +24,23 @@ function plan(nodes: number): Policy {
 
 const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
 const stageOf = (node: WorldNode | undefined) => node?.decision?.view.stage ?? 0
-const eOf = (node: WorldNode | undefined) => node?.decision?.view.e ?? 0
+const eValue = (node: WorldNode | undefined) => node?.decision?.view.e ?? 0
 
-/** Friday: sixty nodes, and those of the first stage have switched. */
-function friday(): { world: World; release: Bytes; watcher: WorldNode } {
+/** Runs 60 nodes until the first stage has upgraded. */
+function startFirstStage(): { world: World; release: Bytes; watcher: WorldNode } {
   const world = new World({ nodes: 60, latencyMs: 30_000 })
   world.installed(world.release(1, plan(60)))
   world.run(MINUTE)
   const release = world.release(2, plan(60))
   world.run(3 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
-  // turns are spread over a quarter of the bake
+  // Upgrades are spread over a quarter of the bake.
   world.run(8 * MINUTE)
   const hex = toHex(release)
   const watcher = world.nodes.find(({ running }) => toHex(running!) !== hex)!
   return { world, release, watcher }
 }
 
-/** So many of those who switched begin to fail, by themselves. */
+/** Makes `count` upgraded nodes fail. */
 function fail(world: World, release: Bytes, count: number): void {
   const hex = toHex(release)
   const treated = world.nodes.filter(({ running }) => toHex(running!) === hex)
@@ -51,41 +50,41 @@ function fail(world: World, release: Bytes, count: number): void {
   }
 }
 
-test('Saturday, and nothing had happened: the stage bakes again, then the rollout ends', (t) => {
-  const { world, release, watcher } = friday()
-  const on = world.running(release)
+test('without failures, the stage bakes again after expiry and the rollout completes', (t) => {
+  const { world, release, watcher } = startFirstStage()
+  const upgraded = world.running(release)
   t.is(world.brake(release, DAY), 'accepted')
   world.run(DAY - 1)
-  t.is(world.running(release), on, 'a day on which nobody switched')
+  t.is(world.running(release), upgraded, 'no upgrades while braked')
   t.alike(watcher.decision?.halted, [], 'a brake halts nothing')
   world.brake(release, DAY)
   world.run(20 * MINUTE)
-  t.is(stageOf(watcher), 1, 'it has lapsed, and the stage bakes from zero')
+  t.is(stageOf(watcher), 1, 'the bake restarts after expiry')
   world.run(8 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'completed'))
   world.run(HOUR)
   t.is(world.running(release), 60)
 })
 
-test('Saturday, and some had failed: it waits for people and goes on at their word', (t) => {
-  const { world, release, watcher } = friday()
+test('with some failures, the rollout stalls until the signers resume it', (t) => {
+  const { world, release, watcher } = startFirstStage()
   fail(world, release, 5)
   world.run(MINUTE)
-  t.ok(eOf(watcher) >= 10 && eOf(watcher) < 100, `E ${eOf(watcher)} holds and does not halt`)
-  const on = world.running(release)
+  t.ok(eValue(watcher) >= 10 && eValue(watcher) < 100, `E ${eValue(watcher)} holds and does not halt`)
+  const upgraded = world.running(release)
   world.brake(release, DAY)
   world.run(DAY + 6 * HOUR)
-  t.is(world.running(release), on, 'not even one more node')
+  t.is(world.running(release), upgraded, 'no further upgrades')
   t.is(stageOf(watcher), 1)
-  t.is(phaseOf(watcher), 'stalled', 'people are asked')
+  t.is(phaseOf(watcher), 'stalled', 'waits for the signers')
   t.alike(watcher.decision?.halted, [])
-  // On Monday they have looked: the five had a full disk.
+  // The signers find the failures unrelated to the release.
   world.control(release, { action: 'resume', resume: 1 })
   world.run(8 * HOUR, () => stageOf(watcher) > 1)
-  t.ok(stageOf(watcher) > 1, 'a resume counts afresh')
+  t.ok(stageOf(watcher) > 1, 'a resume resets the evidence')
 })
 
-test('Saturday, and the rest fail as well: the fleet halts under the brake', (t) => {
-  const { world, release, watcher } = friday()
+test('with many failures, the fleet halts while braked', (t) => {
+  const { world, release, watcher } = startFirstStage()
   world.brake(release, DAY)
   world.run(5 * MINUTE)
   fail(world, release, 100)
@@ -93,5 +92,5 @@ test('Saturday, and the rest fail as well: the fleet halts under the brake', (t)
   t.is(world.running(release), 0)
   t.alike(watcher.decision?.halted, [release])
   world.run(DAY + HOUR)
-  t.is(world.running(release), 0, 'a lapsed brake does not wake what was halted')
+  t.is(world.running(release), 0, 'expiry does not undo the halt')
 })

@@ -1,4 +1,4 @@
-// What a quorum may and may not do to a rollout, in the plan by rank and by stages.
+// Tests brakes and resumes under the small plan.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -7,7 +7,7 @@ import { World, type WorldNode } from './world.ts'
 
 const small = readPolicyFile({ plan: 'small' }, { nodes: 4 }).policy
 
-function four(behaves: () => 'good' | 'crash' = () => 'good'): { world: World; next: Bytes } {
+function fourNodeFleet(behaves: () => 'good' | 'crash' = () => 'good'): { world: World; next: Bytes } {
   const world = new World({ nodes: 4, behaves })
   world.installed(world.release(1, small))
   world.run(5 * SECOND)
@@ -16,8 +16,8 @@ function four(behaves: () => 'good' | 'crash' = () => 'good'): { world: World; n
 
 const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
 
-test('S104 by rank: under a brake nobody goes, and after it a step bakes first', (t) => {
-  const { world, next } = four()
+test('S104 small plan: a brake stops upgrades, and the step bakes again afterwards', (t) => {
+  const { world, next } = fourNodeFleet()
   world.run(HOUR, () => world.running(next) === 1)
   world.brake(next, 2 * HOUR)
   const endMs = world.nowMs + 2 * HOUR
@@ -28,21 +28,21 @@ test('S104 by rank: under a brake nobody goes, and after it a step bakes first',
     'and it never stalls'
   )
   world.run(endMs + 14 * MINUTE - world.nowMs)
-  t.is(world.running(next), 1, 'a quarter of an hour more, as after any step')
+  t.is(world.running(next), 1, 'another 15-minute bake')
   world.run(3 * HOUR)
   t.is(world.running(next), 4)
 })
 
-test('S104 by rank: who was first in order under a brake is not passed over for it', (t) => {
-  const { world, next } = four()
+test('S104 small plan: the next node does not lose its turn during a brake', (t) => {
+  const { world, next } = fourNodeFleet()
   world.run(HOUR, () => world.running(next) === 1)
   world.brake(next, 2 * HOUR)
   world.run(3 * HOUR)
   t.ok(world.nodes.every(({ memory }) => memory.runs[toHex(next)]?.late.length === 0))
 })
 
-test('after a resume who runs the release enrols as it runs, unless it had failed there', (t) => {
-  const { world, next } = four()
+test('after a resume, an upgraded node re-enrols unless the release failed on it', (t) => {
+  const { world, next } = fourNodeFleet()
   world.run(HOUR, () => world.running(next) === 1)
   const treated = world.nodes.find(({ running }) => toHex(running!) === toHex(next))!
   world.control(next, { action: 'resume', resume: 1 })
@@ -57,5 +57,5 @@ test('after a resume who runs the release enrols as it runs, unless it had faile
       .say.filter(({ body }) => body.tag === 'enrol').length
   t.is(treatment?.resume, 0, 'it switched before the resume')
   t.is(enrols('running'), 1)
-  t.is(enrols('failed'), 0, 'unwell before this treatment: it belongs in no arm')
+  t.is(enrols('failed'), 0, 'a node that already failed joins neither arm')
 })

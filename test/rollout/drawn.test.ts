@@ -1,4 +1,4 @@
-// How many nodes a draw sent into a stage: counted where a census names everybody.
+// Tests computing a stage's exact size from a complete census.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { MINUTE } from '../../lib/base/units.ts'
@@ -9,7 +9,7 @@ import { drawnInto } from '../../lib/rollout/stages/drawn.ts'
 import { patient } from '../sim/fleets.ts'
 import { World } from './world.ts'
 
-test('treated nodes of a stage are counted, unless the census lacks too many', patient, (t) => {
+test('the stage size is known unless the census misses too many nodes', patient, (t) => {
   const policy = compilePlan('short', { nodes: 100 })
   const world = new World({ nodes: 100 })
   world.installed(world.release(1, policy))
@@ -18,15 +18,15 @@ test('treated nodes of a stage are counted, unless the census lacks too many', p
   const { bands, lottery } = rollout
   const at = { pool: world.pool, nowMs: world.nowMs }
   const counts = bands.list.map(({ stage }) => drawnInto(at, rollout, stage))
-  const own = bands.list.map(
+  const expected = bands.list.map(
     ({ stage }) =>
       world.nodes.filter(
         ({ key }) =>
           armOf(bands, stage, { u: placeOf(lottery.seed, key), who: 0, lag: 0 }) === 'treated'
       ).length
   )
-  t.is(world.pool.members(world.nowMs).length, 100, 'everybody was counted')
-  t.alike(counts, own)
+  t.is(world.pool.members(world.nowMs).length, 100, 'the census is complete')
+  t.alike(counts, expected)
   const larger = { ...rollout, bands: { ...bands, nodes: 112 } }
   t.is(drawnInto(at, larger, 1), null, 'a tenth of the fleet is missing')
 })

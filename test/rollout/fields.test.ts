@@ -1,5 +1,4 @@
-// Every field that a plan file takes does something on the nodes; what would do nothing is refused
-// with where to say it instead.
+// Every accepted plan field takes effect on nodes. Unsupported fields are rejected with a hint.
 import test from 'brittle'
 import { equal, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -11,7 +10,7 @@ import { readSelector } from '../../lib/rollout/plan/selector.ts'
 import { testNowMs } from '../tools/people.ts'
 import { World, type WorldNode } from './world.ts'
 
-const swift = {
+const fastPlan = {
   plan: 'custom',
   prefetch: '1m',
   fillWithin: '30m',
@@ -22,23 +21,23 @@ const swift = {
 const stages = [25, 50, 100].map((share) => ({ share, bake: '8m' }))
 
 /** A fleet on its first release, with the second one signed under this plan. */
-function fleet(nodes: number, more: object, prepare: (world: World) => void = () => undefined) {
+function fleet(nodes: number, overrides: object, prepare: (world: World) => void = () => undefined) {
   const world = new World({ nodes, latencyMs: 10_000 })
-  const first = world.release(1, readPolicyFile({ ...swift, stages }, { nodes }).policy)
+  const first = world.release(1, readPolicyFile({ ...fastPlan, stages }, { nodes }).policy)
   world.installed(first)
   prepare(world)
   world.run(MINUTE)
-  const file = { ...swift, stages, ...more }
+  const file = { ...fastPlan, stages, ...overrides }
   return { world, release: world.release(2, readPolicyFile(file, { nodes }).policy) }
 }
 
 const runs = ({ running }: WorldNode, release: Bytes) => running !== null && equal(running, release)
-const lineOf = (node: WorldNode | undefined, id: string) =>
-  node?.decision?.conditions.find((one) => one.id === id)?.text
+const conditionText = (node: WorldNode | undefined, id: string) =>
+  node?.decision?.conditions.find((condition) => condition.id === id)?.text
 
 const isChosen = ({ index }: WorldNode) => index % 2 === 0
 
-test('a selector reads tests of labels, and nothing else', (t) => {
+test('selectors evaluate label expressions and reject bad syntax', (t) => {
   const node = { site: 'a', rack: '2', platform: 'linux-x64' }
   const cases: readonly (readonly [string, boolean])[] = [
     ['site = a', true],
@@ -54,15 +53,15 @@ test('a selector reads tests of labels, and nothing else', (t) => {
     ['not site = b and not (rack = 1)', true],
     ['toString = x or constructor = y', false]
   ]
-  for (const [text, want] of cases) t.is(readSelector(text)?.(node), want, text)
-  const bads = ['', 'site', 'site =', '= a', 'site == a', 'site = a b = c', '(site = a', 'and = a']
-  for (const text of [...bads, 'site in ()', 'site in (a', 'site = "a"', 'not', 'a = b;']) {
+  for (const [text, expected] of cases) t.is(readSelector(text)?.(node), expected, text)
+  const invalid = ['', 'site', 'site =', '= a', 'site == a', 'site = a b = c', '(site = a', 'and = a']
+  for (const text of [...invalid, 'site in ()', 'site in (a', 'site = "a"', 'not', 'a = b;']) {
     t.is(readSelector(text), null, text)
   }
-  t.ok(readSelector(`${'('.repeat(250)}a=b${')'.repeat(250)}`)?.({ a: 'b' }), 'as deep as signed')
+  t.ok(readSelector(`${'('.repeat(250)}a=b${')'.repeat(250)}`)?.({ a: 'b' }), 'deep nesting')
 })
 
-test('a selector chooses by labels, and who is not chosen is no control either', (t) => {
+test('nodes outside the selector neither upgrade nor act as controls', (t) => {
   const { world, release } = fleet(30, { selector: 'site = a', nodes: 15 }, ({ nodes }) => {
     for (const node of nodes) node.self = { labels: { site: isChosen(node) ? 'a' : 'b' } }
   })
@@ -73,38 +72,38 @@ test('a selector chooses by labels, and who is not chosen is no control either',
   )
   const others = world.nodes.filter((node) => !isChosen(node))
   t.ok(others.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0))
-  t.is(lineOf(others[0], 'selector'), 'for site = a')
+  t.is(conditionText(others[0], 'selector'), 'for site = a')
 })
 
-test('a release waits for a daemon that speaks the protocol it asks for', (t) => {
+test('a release waits until the daemon supports the required protocol', (t) => {
   const { high } = wireVersions
   const { world, release } = fleet(20, { requires: { protocol: [high, 255] } })
   world.run(DAY, () => world.running(release) > 0)
-  t.ok(world.running(release) > 0, 'the newest version is spoken here')
+  t.ok(world.running(release) > 0, 'the current protocol is supported')
   const later = fleet(20, { requires: { protocol: [high + 1, 255] } })
   later.world.run(DAY)
   t.is(later.world.running(later.release), 0)
-  t.is(lineOf(later.world.nodes[0], 'requirements'), `requires gossip protocol ${high + 1} to 255`)
+  t.is(conditionText(later.world.nodes[0], 'requirements'), `requires gossip protocol ${high + 1} to 255`)
   const { protocols } = world.pool.fleet(world.nowMs)
   t.alike(
     protocols.map(({ name, byCount }) => [name, byCount.ppm]),
     [[`${high}`, 1_000_000]],
-    'and the census says so'
+    'the census reports the protocol'
   )
 })
 
-test('a signed window keeps everybody still outside of it, in both arms', (t) => {
-  // the clock of this world is at half past nine in the morning, UTC
+test('no node upgrades or enrols outside the release window', (t) => {
+  // The simulated time is 09:30 UTC.
   const windows = [{ start: '20:00', length: '4h' }]
   const { world, release } = fleet(60, { windows, fillWithin: '1d' })
   world.run(10 * HOUR)
   t.is(world.running(release), 0)
   t.ok(world.nodes.every(({ memory }) => (memory.runs[toHex(release)]?.mine ?? []).length === 0))
   world.run(3 * HOUR, () => world.running(release) > 0)
-  t.ok(world.running(release) > 0, 'and lets them go within it')
+  t.ok(world.running(release) > 0, 'nodes upgrade inside the window')
 })
 
-test('canaries wait for no window of a release, so that its first reports come sooner', (t) => {
+test('canaries ignore the release window', (t) => {
   const windows = [{ start: '20:00', length: '4h' }]
   const { world, release } = fleet(20, { windows, fillWithin: '1d' }, ({ nodes }) => {
     for (const node of nodes) node.self = { labels: { canary: isChosen(node) ? 'yes' : 'no' } }
@@ -114,19 +113,19 @@ test('canaries wait for no window of a release, so that its first reports come s
   t.ok(early.length > 0 && early.every(isChosen), `${early.length} of 10 canaries`)
 })
 
-test('a release starts at its time, and after its end the next one need not wait for it', (t) => {
+test('a release waits for its start time and stops blocking the queue at its end time', (t) => {
   const [startMs, endMs] = [testNowMs + 2 * HOUR, testNowMs + 2 * HOUR + 20 * MINUTE]
   const times: Readonly<Record<string, number>> = { noon: startMs, later: endMs }
   const world = new World({ nodes: 16, latencyMs: 10_000 })
-  const planned = (more: object) =>
-    readPolicyFile({ ...swift, stages, ...more }, { nodes: 16 }, undefined, (text) => {
+  const planned = (overrides: object) =>
+    readPolicyFile({ ...fastPlan, stages, ...overrides }, { nodes: 16 }, undefined, (text) => {
       return times[text] ?? null
     }).policy
   world.installed(world.release(1, planned({})))
   const second = world.release(2, planned({ start: 'noon', end: 'later' }))
   world.run(50 * MINUTE)
   t.is(world.running(second), 0)
-  t.ok(lineOf(world.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
+  t.ok(conditionText(world.nodes[0], 'gate')?.startsWith('waiting: it starts in '))
   const third = world.release(3, planned({}))
   world.run(endMs - world.nowMs)
   const had = world.running(second)
@@ -135,30 +134,30 @@ test('a release starts at its time, and after its end the next one need not wait
   t.is(world.running(third), 16)
 })
 
-test('a release that only tells keeps no other waiting', (t) => {
+test('a notify-only release does not block later ones', (t) => {
   const world = new World({ nodes: 5, latencyMs: 10_000 })
-  const planned = readPolicyFile({ ...swift, plan: 'small' }, { nodes: 5 }).policy
+  const planned = readPolicyFile({ ...fastPlan, plan: 'small' }, { nodes: 5 }).policy
   world.installed(world.release(1, planned))
-  const told = world.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
+  const notifyOnly = world.release(2, { ...planned, how: { ...planned.how, level: 'notify' } })
   world.run(HOUR)
   const next = world.release(3, planned)
   world.run(DAY, () => world.running(next) === 5)
-  t.alike([world.running(told), world.running(next)], [0, 5])
+  t.alike([world.running(notifyOnly), world.running(next)], [0, 5])
 })
 
-test('a stage that needs each operator waits for their yes, and for nobody else', (t) => {
+test('a manual stage waits for each operator to approve', (t) => {
   const manual = stages.map((stage) => ({ ...stage, approve: 'manual' }))
   const { world, release } = fleet(60, { stages: manual })
   world.run(20 * MINUTE)
   t.is(world.running(release), 0)
-  t.is(lineOf(world.nodes[0], 'consent'), 'asks first: waits for `ota-node apply`')
+  t.is(conditionText(world.nodes[0], 'consent'), 'asks first: waits for `ota-node apply`')
   for (const node of world.nodes) node.self = { applied: [release] }
   world.wake()
   world.run(DAY, () => world.running(release) === 60)
   t.is(world.running(release), 60)
 })
 
-test('a rate spreads each stage over the time it takes', (t) => {
+test('a rate limit lengthens stages as needed', (t) => {
   const { plan } = readPolicyFile(
     { plan: 'standard', rate: { perMinute: 2 } },
     { nodes: 10_000 }
@@ -169,8 +168,8 @@ test('a rate spreads each stage over the time it takes', (t) => {
   t.is(plan.stages[10]?.bakeMs, 750 * MINUTE, '15 % of the fleet')
 })
 
-test('what would be signed without effect is refused, and says where it belongs', (t) => {
-  const bads: readonly (readonly [object, string, RegExp])[] = [
+test('unsupported fields are rejected with a hint', (t) => {
+  const invalid: readonly (readonly [object, string, RegExp])[] = [
     [{ health: { badFor: '20s' } }, 'health.badFor', /`health.badFor` in ota.json/],
     [{ health: { crashLoop: { max: 5 } } }, 'health.crashLoop.max', /within a minute/],
     [{ health: { boots: 5 } }, 'health.boots', /within a minute/],
@@ -197,20 +196,20 @@ test('what would be signed without effect is refused, and says where it belongs'
     [{ windows: [{ start: '25:00', length: '1h' }] }, 'windows[0].start', /time of the day/],
     [{ windows: [{ start: '02:00', length: '1m' }] }, 'windows[0].length', /10m to 7d/]
   ]
-  for (const [file, path, says] of bads) {
+  for (const [file, path, hint] of invalid) {
     try {
       checkPolicy(readPolicyFile({ plan: 'standard', ...file }, { nodes: 5_000 }).policy)
-      t.fail(`${path} was taken`)
+      t.fail(`${path} was accepted`)
     } catch (error) {
-      t.ok(isOtaError(error, 'POLICY_INVALID') && says.test(error.message), String(error))
+      t.ok(isOtaError(error, 'POLICY_INVALID') && hint.test(error.message), String(error))
       t.is(isOtaError(error) ? error.facts['path'] : null, path)
     }
   }
 })
 
-test('releases in a plan file are found by the words of their network', (t) => {
+test('release names in a plan file are resolved', (t) => {
   const id = new Uint8Array(32).fill(4)
-  const find = (word: string) => ({ id, order: { epoch: 1, seq: word.length } })
+  const find = (name: string) => ({ id, order: { epoch: 1, seq: name.length } })
   const file = {
     barriers: [{ release: '1.0.0', reason: 'new state' }],
     deadends: [{ release: '0.9.0' }],

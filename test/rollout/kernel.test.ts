@@ -1,3 +1,4 @@
+/** Pins the gate's fixed-point statistics, which must be identical on every platform. */
 import test from 'brittle'
 import {
   absolute,
@@ -25,7 +26,7 @@ const block = ([x, y, nT, nC]: readonly [number, number, number, number]): Block
 const A = [block([3, 1, 50, 400])]
 const B = [...A, block([0, 2, 50, 390]), block([9, 0, 60, 300])]
 
-test('log2q, exp2q and mixq give the published bits', (t) => {
+test('log2q, exp2q and mixq match the test vectors', (t) => {
   const logs: [bigint, bigint, bigint][] = [
     [3n, 2n, 2512394809n],
     [3n, 1n, 6807362105n],
@@ -38,7 +39,7 @@ test('log2q, exp2q and mixq give the published bits', (t) => {
     [1000001n, 1000000n, 6196n],
     [7n, 7n, 0n]
   ]
-  for (const [a, b, want] of logs) t.is(log2q(a, b), want, `lg ${a}/${b}`)
+  for (const [a, b, expected] of logs) t.is(log2q(a, b), expected, `lg ${a}/${b}`)
   const exps: [bigint, bigint][] = [
     [-1n, 4294967295n],
     [-(1n << 31n), 3037000499n],
@@ -47,15 +48,15 @@ test('log2q, exp2q and mixq give the published bits', (t) => {
     [-(1n << 37n), 1n],
     [-33n * lgOne, 0n]
   ]
-  for (const [f, want] of exps) t.is(exp2q(f), want, `exp ${f}`)
+  for (const [f, expected] of exps) t.is(exp2q(f), expected, `exp ${f}`)
   t.is(mixq([500n, 100n, 400n], [10n * lgOne, 0n, -4n * lgOne], 1000n), 38656218254n)
   t.is(thresholdq(100, 1), 28535145055n, 'halt')
   t.is(thresholdq(10, 1), 14267572528n, 'hold')
   t.is(thresholdq(20, 1), 18562539824n, 'safe')
-  t.is(log2q(10n, 3n), 7460210421n, 'hold is left')
+  t.is(log2q(10n, 3n), 7460210421n, 'threshold for leaving a hold')
 })
 
-test('the relative e-process gives the published bits, in any order of blocks', (t) => {
+test('the relative e-process matches the test vectors in any block order', (t) => {
   t.is(
     line(relativeLgs(A, margin, 0)),
     '5971275631 9846165072 14676810971 19511607101 23556209197 24436133779 20350001782'
@@ -67,8 +68,8 @@ test('the relative e-process gives the published bits, in any order of blocks', 
   )
   t.is(relative(B, margin), 80732658434n)
   t.is(relative(B.toReversed(), margin), 80732658434n)
-  t.is(relative([block([0, 0, 200, 600])], margin), 0n, 'no failures say nothing')
-  t.is(relative([block([2, 0, 10, 0])], margin), -2n, 'no controls say nothing')
+  t.is(relative([block([0, 0, 200, 600])], margin), 0n, 'no evidence without failures')
+  t.is(relative([block([2, 0, 10, 0])], margin), -2n, 'no evidence without controls')
   const good = [block([0, 3, 200, 600])]
   t.is(
     line(relativeLgs(good, margin, 0)),
@@ -77,7 +78,7 @@ test('the relative e-process gives the published bits, in any order of blocks', 
   t.is(relative(good, margin), -9450810143n)
 })
 
-test('the absolute e-process gives the published bits', (t) => {
+test('the absolute e-process matches the test vectors', (t) => {
   t.is(
     line(absoluteLgs(3, 50, two)),
     '7245227054 12300694191 19252496720 27573920382 37502173342 45788027948 21202953184'
@@ -111,7 +112,7 @@ test('the absolute e-process gives the published bits', (t) => {
   t.is(absolute(12, 50, hard), 53447547497n)
 })
 
-test('the liar budget gives the published bits', (t) => {
+test('the liar budget matches the test vectors', (t) => {
   t.is(
     line(relativeLgs(B, margin, 4)),
     '14147976242 22941748235 33281745244 42509917303 48119379397 43644180909 27889657226'
@@ -121,10 +122,10 @@ test('the liar budget gives the published bits', (t) => {
   t.is(absolute(8, 160, two), 100670548453n)
   const sizes = [1, 100, 200, 400, 3_400].map((n) => liarBudget(1_000, n, 10_000))
   t.alike(sizes, [1, 1, 2, 4, 34])
-  t.is(liarBudget(1, 400, 10_000), 1, 'never more than there are')
+  t.is(liarBudget(1, 400, 10_000), 1, 'capped at the failure count')
 })
 
-test('combining leaves the whole at 1000 when silence drops out', (t) => {
+test('combine keeps a total weight of 1000 when a component is omitted', (t) => {
   const parts = [
     { weight: 500n, lg: 8n * lgOne },
     { weight: 100n, lg: 2n * lgOne },
@@ -135,11 +136,11 @@ test('combining leaves the whole at 1000 when silence drops out', (t) => {
   t.is(combine(parts.filter((_, i) => i !== 1)), 30079276723n)
 })
 
-test('the feel table: with the defaults nine failed of 200 halt, seven hold', (t) => {
+test('with default settings, seven failures of 200 hold and nine halt', (t) => {
   t.is(line([crash(7), crash(8), crash(9)]), '17718344492 27196715084 38034599445')
 })
 
-test('SAFE gives the published bits and sample sizes', (t) => {
+test('step safety matches the test vectors and sample sizes', (t) => {
   const safe = thresholdq(20, 1)
   const need = (u: bigint) =>
     [0, 1, 2, 3, 4].map((x) => {
@@ -159,7 +160,7 @@ test('SAFE gives the published bits and sample sizes', (t) => {
   t.alike(need(45_000_000n), [78, 138, 187, 231, 272])
 })
 
-test('golden digest G1: three thousand rollouts, one number on every platform', (t) => {
+test('3,000 random rollouts match the recorded digest', (t) => {
   let s = 12345
   const rnd = () => {
     s = (s * 1103515245 + 12345) % 2147483648
@@ -184,7 +185,7 @@ test('golden digest G1: three thousand rollouts, one number on every platform', 
   t.is(h.toString(16), 'aad2cb9a0584833e')
 })
 
-test('golden digest G2: integers only', (t) => {
+test('1,000 rollouts from an integer generator match the recorded digest', (t) => {
   let v = 0x9e3779b9
   const next = () => {
     v ^= v << 13
@@ -231,7 +232,7 @@ test('safestats test-safeLogrankTest.R: seven blocks give the published e-value'
   t.is(relativeLgs(blocks, ratio(1n, 1n), 0)[2], 17619382757n)
 })
 
-test('under "no worse" the e-value never expects more than one', (t) => {
+test('under the null hypothesis the expected e-value is at most 1', (t) => {
   // exact expectation over the central hypergeometric: rho0 = 1, one block, every d up to 40
   let worst = 0
   for (const nT of [1, 2, 5, 20, 50]) {
@@ -242,18 +243,20 @@ test('under "no worse" the e-value never expects more than one', (t) => {
     }
   }
   t.ok(worst <= 1 + 1e-9, `largest ${worst}`)
-  t.ok(worst > 0.99, 'and the bound is met')
+  t.ok(worst > 0.99, 'the bound is tight')
 })
 
-/** lg E of x failures among 200 treated, none among 600 controls, budget taken off. */
+/**
+ * The log2 e-value for `x` failures of 200 treated and none of 600 controls, less the liar budget.
+ */
 function crash(x: number): bigint {
-  const believed = liarBudget(x, 200, 10_000)
-  const rel = relative([block([x, 0, 200, 600])], margin, believed)
-  const abs = absolute(x - believed, 200, five)
+  const discounted = liarBudget(x, 200, 10_000)
+  const rel = relative([block([x, 0, 200, 600])], margin, discounted)
+  const abs = absolute(x - discounted, 200, five)
   return rel < abs ? rel : abs
 }
 
-/** E over the number of treated among d failed of nT + nC, all alike. */
+/** The expected e-value when `d` failures fall uniformly on `nT + nC` nodes. */
 function expectation(nT: number, nC: number, d: number): number {
   let all = 0n
   let sum = 0

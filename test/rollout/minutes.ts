@@ -1,7 +1,7 @@
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
-/** Three stages with bakes of minutes, which a week may be spent to fill. */
+/** A three-stage plan with five-minute bakes and up to a week to fill each stage. */
 export function minutes(nodes: number): Policy {
   const file = {
     plan: 'custom',

@@ -1,5 +1,5 @@
-// What lies over a rollout: brakes, pauses, beacons that are not heard. Measuring goes on, stages
-// stand still; afterwards a stage bakes from zero, or goes on where its clock stood.
+// Tests rollouts suspended by brakes, missing beacons or clock skew. Measurement continues but
+// stages do not advance; afterwards the bake either restarts or resumes.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -10,7 +10,7 @@ import { idOf } from '../tools/people.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 
 /** Three stages with bakes of minutes. */
-function minutes(nodes: number, more: object = {}): Policy {
+function quickPlan(nodes: number, overrides: object = {}): Policy {
   return readPolicyFile(
     {
       plan: 'custom',
@@ -21,7 +21,7 @@ function minutes(nodes: number, more: object = {}): Policy {
       shadow: { policy: 'off' },
       gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
       deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-      ...more
+      ...overrides
     },
     { nodes }
   ).policy
@@ -31,7 +31,7 @@ const beacons = { beacon: { members: [21, 22, 23], threshold: 1 } }
 
 function fleet(options: Partial<WorldOptions> = {}): { world: World; first: Bytes } {
   const world = new World({ nodes: 100, latencyMs: 10_000, ...options })
-  const first = world.release(1, minutes(world.nodes.length))
+  const first = world.release(1, quickPlan(world.nodes.length))
   world.installed(first)
   if (options.roles?.beacon !== undefined) world.beacon(21, 1)
   world.run(MINUTE)
@@ -46,41 +46,41 @@ function conditionOf(
   node: WorldNode | undefined,
   id: string
 ): Decision['conditions'][number] | undefined {
-  return node?.decision?.conditions.find((one) => one.id === id)
+  return node?.decision?.conditions.find((condition) => condition.id === id)
 }
 
 /** A node that has not switched yet. */
-function waiting(world: World, release: Bytes): WorldNode {
+function waitingNode(world: World, release: Bytes): WorldNode {
   const hex = toHex(release)
   return world.nodes.find(({ running }) => running === null || toHex(running) !== hex)!
 }
 
-/** Everybody's first stage has begun to bake. */
-function baking(world: World, release: Bytes): void {
+/** Runs until the first stage is baking on every node. */
+function runUntilBaking(world: World, release: Bytes): void {
   world.run(2 * HOUR, () => world.nodes.every((node) => phaseOf(node) === 'baking'))
   if (stageOf(world.nodes[0]) !== 1) throw new Error(`${phaseOf(world.nodes[0])}`)
-  if (world.running(release) === 0) throw new Error('nobody switched')
+  if (world.running(release) === 0) throw new Error('no node upgraded')
 }
 
 const isCompleted = (world: World) => () =>
   world.nodes.every((node) => phaseOf(node) === 'completed')
 
-test('S104 a brake: stages stand still, nothing stalls, then the stage bakes anew', (t) => {
+test('S104 a brake suspends a stage without stalling, and the bake then restarts', (t) => {
   const { world } = fleet()
-  const release = world.release(2, minutes(100))
-  baking(world, release)
-  const on = world.running(release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
+  const upgraded = world.running(release)
   t.is(world.brake(release, 2 * HOUR), 'accepted')
   const endMs = world.nowMs + 2 * HOUR
   world.run(HOUR)
-  t.is(world.running(release), on, 'nobody switches under a brake')
-  const node = waiting(world, release)
-  t.is(phaseOf(node), 'hold', 'a hold of three bakes, and not stalled')
+  t.is(world.running(release), upgraded, 'no upgrades while braked')
+  const node = waitingNode(world, release)
+  t.is(phaseOf(node), 'hold', 'held, not stalled')
   t.is(conditionOf(node, 'brake')?.ok, false)
   t.is(conditionOf(node, 'brake')?.code, 'PAUSED')
   t.is(conditionOf(node, 'brake')?.text, 'braked by p1 (outage), 1 h 0 min left')
   world.run(endMs - world.nowMs + 30 * SECOND)
-  t.is(stageOf(node), 1, 'the lapse alone widens nothing')
+  t.is(stageOf(node), 1, 'expiry does not advance the stage')
   t.is(conditionOf(node, 'brake')?.text, 'no brake')
   t.is(runOf(node, release)?.bakeMs, endMs, 'the bake counts from its end')
   world.run(endMs + 8 * MINUTE - 1 - world.nowMs)
@@ -88,14 +88,14 @@ test('S104 a brake: stages stand still, nothing stalls, then the stage bakes ane
   world.run(MINUTE)
   t.is(stageOf(node), 2)
   world.run(6 * HOUR, isCompleted(world))
-  t.ok(isCompleted(world)(), 'and the rollout ends as it would have')
+  t.ok(isCompleted(world)(), 'the rollout completes')
 })
 
-test('S104 a node that slept through a brake bakes again from its end', (t) => {
+test('S104 a node offline during a brake restarts the bake from its expiry', (t) => {
   const { world } = fleet()
-  const release = world.release(2, minutes(100))
-  baking(world, release)
-  const sleeper = waiting(world, release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
+  const sleeper = waitingNode(world, release)
   sleeper.off = true
   world.brake(release, 5 * MINUTE)
   const endMs = world.nowMs + 5 * MINUTE
@@ -107,9 +107,9 @@ test('S104 a node that slept through a brake bakes again from its end', (t) => {
   t.is(runOf(sleeper, release)?.lapsedMs, endMs)
 })
 
-test('S104 a brake while a stage fills: its time to fill counts from the lapse', (t) => {
+test('S104 a brake restarts the fill deadline from its expiry', (t) => {
   const { world } = fleet()
-  const release = world.release(2, minutes(100))
+  const release = world.release(2, quickPlan(100))
   world.run(2 * HOUR, () => world.running(release) > 0)
   t.is(phaseOf(world.nodes[0]), 'filling')
   world.brake(release, 2 * HOUR)
@@ -119,10 +119,10 @@ test('S104 a brake while a stage fills: its time to fill counts from the lapse',
   t.is(phaseOf(world.nodes[0]), 'baking')
 })
 
-test('a brake stops no halt: measuring goes on under it, and own failures are taken back', (t) => {
+test('halts and rollbacks still happen during a brake', (t) => {
   const { world, first } = fleet()
-  const release = world.release(2, minutes(100))
-  baking(world, release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
   world.brake(release, DAY)
   world.run(MINUTE)
   const treated = world.nodes.filter(({ running }) => toHex(running!) === toHex(release))
@@ -134,42 +134,42 @@ test('a brake stops no halt: measuring goes on under it, and own failures are ta
   t.is(world.running(first), 100)
   t.ok(
     world.nodes.every(({ decision }) => decision?.halted.length === 1),
-    'everybody has seen the halt'
+    'every node halts'
   )
 })
 
-test('a release that is not braked itself goes on, and one key of two is not enough', (t) => {
+test('a brake on another release, or below the key threshold, has no effect', (t) => {
   const { world, first } = fleet({ roles: { brake: { members: [1, 2, 3], threshold: 2 } } })
-  const release = world.release(2, minutes(100))
-  baking(world, release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
   t.is(world.brake(first, DAY), 'accepted')
   t.is(world.brake(release, DAY), 'accepted')
   world.run(9 * MINUTE)
-  const node = waiting(world, release)
+  const node = waitingNode(world, release)
   t.is(stageOf(node), 2)
   t.is(conditionOf(node, 'brake')?.ok, true)
   t.is(conditionOf(node, 'brake')?.text, 'braked by p1, which is too few keys')
   world.brake(release, HOUR, 2)
   world.run(SECOND)
-  t.is(conditionOf(waiting(world, release), 'brake')?.ok, false, 'two keys are')
+  t.is(conditionOf(waitingNode(world, release), 'brake')?.ok, false, 'two keys meet the threshold')
 })
 
-test('S37 stale: no stage moves; with the next beacon its clock goes on where it stood', (t) => {
+test('S37 stale beacons pause the bake, and the next beacon resumes it', (t) => {
   const { world } = fleet({ roles: beacons })
   const heardMs = world.nowMs - MINUTE
   const stages = [25, 50, 100].map((share) => ({ share, bake: '2h' }))
-  const release = world.release(2, minutes(100, { stages }))
-  baking(world, release)
-  const node = waiting(world, release)
+  const release = world.release(2, quickPlan(100, { stages }))
+  runUntilBaking(world, release)
+  const node = waitingNode(world, release)
   const bakeMs = runOf(node, release)?.bakeMs ?? 0
   const staleMs = heardMs + HOUR
   t.ok(world.nowMs < staleMs && staleMs < bakeMs + 2 * HOUR, 'the beacons end in mid-bake')
   world.run(staleMs - world.nowMs)
   world.wake()
   world.run(1)
-  const on = world.running(release)
+  const upgraded = world.running(release)
   world.run(7 * HOUR)
-  t.is(world.running(release), on, 'nobody switches')
+  t.is(world.running(release), upgraded, 'no upgrades')
   t.is(stageOf(node), 1)
   t.is(conditionOf(node, 'trust')?.code, 'STALE')
   t.is(phaseOf(node), 'hold', 'and not stalled')
@@ -177,12 +177,12 @@ test('S37 stale: no stage moves; with the next beacon its clock goes on where it
   const backMs = world.nowMs
   world.run(SECOND)
   t.is(conditionOf(node, 'trust')?.ok, true)
-  const stoodMs = backMs - staleMs
+  const pausedMs = backMs - staleMs
   const now = runOf(node, release)?.bakeMs ?? 0
-  t.ok(Math.abs(now - bakeMs - stoodMs) < MINUTE, 'it stood, and lost nothing')
+  t.ok(Math.abs(now - bakeMs - pausedMs) < MINUTE, 'elapsed bake time is kept')
 })
 
-test('S37 frozen: nothing is installed, not even first; stale stops no first install', (t) => {
+test('S37 a first install proceeds when stale but not when frozen', (t) => {
   const { world, first } = fleet({ roles: beacons })
   const fresh = world.addNode()
   fresh.off = true
@@ -197,37 +197,37 @@ test('S37 frozen: nothing is installed, not even first; stale stops no first ins
   t.is(world.step(fresh).act.tag, 'upgrade', 'one newer beacon ends it')
 })
 
-test('S39 S40 what most beacons name and nobody gives stops installs; few stop none', (t) => {
+test('S39 S40 upgrades stop when most beacons name unavailable statements', (t) => {
   const { world } = fleet({ roles: beacons })
-  const release = world.release(2, minutes(100))
-  baking(world, release)
-  const node = waiting(world, release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
+  const node = waitingNode(world, release)
   for (const by of [21, 22, 23]) world.beacon(by, 5)
   world.beacon(22, 6, { digest: idOf(7) })
   world.run(9 * MINUTE)
-  t.is(stageOf(node), 2, 'one of three says so: the rollout goes on')
+  t.is(stageOf(node), 2, 'one beacon of three has no effect')
   world.beacon(23, 6, { digest: idOf(7) })
   world.run(SECOND)
   t.is(conditionOf(node, 'trust')?.code, 'WITHHELD')
   t.is(conditionOf(node, 'trust')?.text, 'statements that nobody gives, named by p22, p23')
-  const on = world.running(release)
+  const upgraded = world.running(release)
   const trust = { trustVersion: 2, trustId: idOf(8) }
   world.beacon(22, 7, trust)
   world.beacon(23, 7, trust)
   world.run(20 * MINUTE)
-  t.is(world.running(release), on)
+  t.is(world.running(release), upgraded)
   t.is(conditionOf(node, 'trust')?.code, 'TRUST_WITHHELD')
   world.beacon(22, 8)
   world.beacon(23, 8)
   world.run(MINUTE)
-  t.is(conditionOf(node, 'trust')?.ok, true, 'who says again what is believed here ends it')
+  t.is(conditionOf(node, 'trust')?.ok, true, 'matching beacons clear the condition')
 })
 
-test('S47 a clock that ran ahead and came back makes no bake shorter', (t) => {
+test('S47 a temporary forward clock jump does not shorten the bake', (t) => {
   const { world } = fleet()
-  const release = world.release(2, minutes(100))
-  baking(world, release)
-  const node = waiting(world, release)
+  const release = world.release(2, quickPlan(100))
+  runUntilBaking(world, release)
+  const node = waitingNode(world, release)
   const input = world.inputOf(node)
   const ahead = world.decide({
     ...input,
@@ -241,10 +241,10 @@ test('S47 a clock that ran ahead and came back makes no bake shorter', (t) => {
   t.is(after?.bakeMs, before?.bakeMs)
 })
 
-test('S47 a clock more than an hour off says nothing and takes nothing', (t) => {
+test('S47 with over an hour of clock skew a node neither reports nor upgrades', (t) => {
   const { world } = fleet()
-  const release = world.release(2, minutes(100))
-  const node = waiting(world, release)
+  const release = world.release(2, quickPlan(100))
+  const node = waitingNode(world, release)
   world.run(10 * MINUTE)
   const input = world.inputOf(node)
   for (const clockSkewMs of [2 * HOUR, -2 * HOUR]) {
@@ -255,5 +255,5 @@ test('S47 a clock more than an hour off says nothing and takes nothing', (t) => 
     t.is(decision.conditions.find(({ id }) => id === 'trust')?.code, 'CLOCK_SKEW')
   }
   const decision = world.decide({ ...input, nowMs: input.nowMs + HOUR })
-  t.ok(decision.say.length > 0, 'with a good clock it would have')
+  t.ok(decision.say.length > 0, 'it reports with a correct clock')
 })

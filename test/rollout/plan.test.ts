@@ -1,11 +1,12 @@
+/** Tests plan presets, plan files and policy validation. */
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { checkPolicy, leastMs, smallWidth, widthSteps } from '../../lib/rollout/plan/policy.ts'
 import { compilePlan, s18, reach } from '../../lib/rollout/plan/presets.ts'
 
-/** What a thunk is refused with: its code and the path it names. */
-function refusal(fn: () => unknown): string {
+/** Returns the code and path of the error `fn` throws, or 'accepted'. */
+function validate(fn: () => unknown): string {
   try {
     fn()
   } catch (error) {
@@ -26,7 +27,7 @@ function widths(members: number): string {
   return out.join(' ')
 }
 
-const read = (value: unknown) => refusal(() => readPolicyFile(value, { nodes: 400 }))
+const read = (value: unknown) => validate(() => readPolicyFile(value, { nodes: 400 }))
 
 const stages = (...shares: unknown[]) => ({
   plan: 'custom',
@@ -43,12 +44,12 @@ test('the standard plan of 18 stages is the published list', (t) => {
   )
 })
 
-test('every preset compiles into a policy that its own check accepts', (t) => {
+test('every preset compiles to a valid policy', (t) => {
   for (const nodes of [1, 3, 20, 50, 51, 300, 1_999, 2_000, 10_000, 1_000_000]) {
     for (const preset of ['standard', 'short', 'small', 'urgent'] as const) {
       if (preset === 'small' && nodes > 1_000) continue
       t.is(
-        refusal(() => checkPolicy(compilePlan(preset, { nodes }))),
+        validate(() => checkPolicy(compilePlan(preset, { nodes }))),
         'accepted',
         `${preset} ${nodes}`
       )
@@ -73,7 +74,7 @@ test('widths of plan small: one until three are good, two until five, then quart
   t.is(widthSteps(20), 7)
 })
 
-test('a file changes single values of a preset', (t) => {
+test('a plan file overrides individual preset values', (t) => {
   const { policy, channel } = readPolicyFile(
     {
       policy: 1,
@@ -95,7 +96,7 @@ test('a file changes single values of a preset', (t) => {
   t.is(leastMs(policy), 7 * 4_000 + 6_000)
 })
 
-test('a custom list is counted for the fleet', (t) => {
+test('custom stages get quotas for the fleet size', (t) => {
   const { policy } = readPolicyFile(
     {
       plan: 'custom',
@@ -118,7 +119,7 @@ test('a custom list is counted for the fleet', (t) => {
 
 const listed = (...list: readonly object[]) => ({ plan: 'custom', stages: list })
 
-test('a stage may say how many nodes it reaches; what is signed is their share', (t) => {
+test('a stage given as a node count is converted to a share', (t) => {
   const all = { share: 100 }
   const { policy } = readPolicyFile(listed({ count: 10 }, { count: 333 }, all), { nodes: 3_000 })
   t.alike(
@@ -132,7 +133,7 @@ test('a stage may say how many nodes it reaches; what is signed is their share',
   t.is(read(listed({ count: 20 }, { count: 10 }, all)), 'POLICY_INVALID stages[1].share')
 })
 
-test('bakes of a file reach the first stage and the others', (t) => {
+test('`bake` sets the first stage and the remaining stages', (t) => {
   const { policy } = readPolicyFile({ plan: 'short', bake: ['2h', '20m'] }, { nodes: 500 })
   t.alike(
     policy.plan.stages.map((s) => s.bakeMs),
@@ -142,8 +143,8 @@ test('bakes of a file reach the first stage and the others', (t) => {
 
 test('S57 a policy that is missing, NaN, ambiguous or out of range is refused', (t) => {
   t.is(read(null), 'POLICY_INVALID ')
-  t.is(read({ plan: 'gentle' }), 'POLICY_INVALID plan', 'unknown word')
-  t.is(read({ plna: 'small' }), 'POLICY_INVALID plna', 'unknown name')
+  t.is(read({ plan: 'gentle' }), 'POLICY_INVALID plan', 'unknown preset')
+  t.is(read({ plna: 'small' }), 'POLICY_INVALID plna', 'unknown key')
   t.is(read({ gate: { alhpa: 1 } }), 'POLICY_INVALID gate.alhpa')
   t.is(read({ gate: { alpha: Number.NaN } }), 'POLICY_INVALID gate.alpha')
   t.is(read({ gate: { alpha: 0.9 } }), 'POLICY_INVALID gate.alpha')
@@ -160,12 +161,12 @@ test('S57 a policy that is missing, NaN, ambiguous or out of range is refused', 
   t.is(read({ endorse: { key: 'y'.repeat(52), name: '' } }), 'POLICY_INVALID endorse.name')
   t.is(read({ shadow: { policy: 'require' } }), 'accepted')
   t.is(read(stages(0.1, 100)), 'POLICY_INVALID stages[0].share', '0.1 where 10 % was meant')
-  t.is(read(stages('0.1%', 100)), 'accepted', 'and 0.1 % where it is said')
+  t.is(read(stages('0.1%', 100)), 'accepted', 'an explicit 0.1 %')
   t.is(read(stages(150)), 'POLICY_INVALID stages[0].share')
   t.is(read(stages(Number.NaN, 100)), 'POLICY_INVALID stages[0].share')
-  t.is(read(stages(0, 100)), 'POLICY_INVALID stages[0].share', '0 is nobody')
-  t.is(read(stages(50, 20, 100)), 'POLICY_INVALID stages[1].share', 'shares rise')
-  t.is(read(stages(50)), 'POLICY_INVALID stages[0].share', 'the last is everybody')
+  t.is(read(stages(0, 100)), 'POLICY_INVALID stages[0].share', 'an empty stage')
+  t.is(read(stages(50, 20, 100)), 'POLICY_INVALID stages[1].share', 'shares must increase')
+  t.is(read(stages(50)), 'POLICY_INVALID stages[0].share', 'the last stage must be 100 %')
   t.is(read({ plan: 'custom' }), 'POLICY_INVALID plan.stages', 'no list')
   t.is(read({ undoUpTo: 40 }), 'POLICY_INVALID halt.undoUpTo', 'undo reaches 10 % at most')
   t.is(
@@ -173,16 +174,16 @@ test('S57 a policy that is missing, NaN, ambiguous or out of range is refused', 
     'POLICY_INVALID gate.checkpoints[1]'
   )
   t.is(read({ bake: ['5 minutes'] }), 'POLICY_INVALID bake[0]')
-  t.is(read({ selector: 'os == linux' }), 'POLICY_INVALID selector', 'no expression')
-  t.is(read({ selector: 'os = linux' }), 'POLICY_INVALID selector', 'it does not say how many')
+  t.is(read({ selector: 'os == linux' }), 'POLICY_INVALID selector', 'bad syntax')
+  t.is(read({ selector: 'os = linux' }), 'POLICY_INVALID selector', 'a selector needs a node count')
   t.is(read({ selector: 'os = linux', nodes: 90 }), 'accepted')
 })
 
-test('S57 the node judges the signed numbers by the same rules', (t) => {
+test('S57 nodes validate signed policies by the same rules', (t) => {
   const base = compilePlan('standard', { nodes: 5_000 })
   const gate = { ...base.gate, rho0: Number.NaN }
   t.is(
-    refusal(() => checkPolicy({ ...base, gate })),
+    validate(() => checkPolicy({ ...base, gate })),
     'POLICY_INVALID gate.rho0'
   )
   for (const [field, value] of [
@@ -190,31 +191,31 @@ test('S57 the node judges the signed numbers by the same rules', (t) => {
     ['endBehavior', 'force']
   ] as const) {
     const time = { ...base.time, [field]: value }
-    const held = refusal(() => checkPolicy({ ...base, time }))
-    t.is(held, `POLICY_INVALID ${field}`, 'signed, and followed by nobody')
+    const result = validate(() => checkPolicy({ ...base, time }))
+    t.is(result, `POLICY_INVALID ${field}`, 'unsupported field')
   }
   const plan = { ...base.plan, stages: base.plan.stages.toReversed() }
   t.is(
-    refusal(() => checkPolicy({ ...base, plan })),
+    validate(() => checkPolicy({ ...base, plan })),
     'POLICY_INVALID stages[1].share'
   )
   const ext = [{ tag: 9, bytes: new Uint8Array(0) }]
   t.is(
-    refusal(() => checkPolicy({ ...base, ext })),
+    validate(() => checkPolicy({ ...base, ext })),
     'POLICY_INVALID ext',
     'a critical extension'
   )
   t.is(
-    refusal(() => checkPolicy({ ...base, ext: [{ ...ext[0]!, tag: 200 }] })),
+    validate(() => checkPolicy({ ...base, ext: [{ ...ext[0]!, tag: 200 }] })),
     'accepted'
   )
 })
 
-const ask = (protocol: unknown) => read({ plan: 'short', requires: { protocol } })
+const readProtocol = (protocol: unknown) => read({ plan: 'short', requires: { protocol } })
 
-test('a protocol range is two versions in order, or the file is refused by the path', (t) => {
-  t.is(ask([1, 1]), 'accepted')
+test('a protocol range must be two ordered versions', (t) => {
+  t.is(readProtocol([1, 1]), 'accepted')
   for (const wrong of [[2, 1], [1, 0], [0, 1], [1], [1, 2, 3], [1, 256], [1_000_001, 1], 'any']) {
-    t.ok(ask(wrong).startsWith('POLICY_INVALID'), JSON.stringify(wrong))
+    t.ok(readProtocol(wrong).startsWith('POLICY_INVALID'), JSON.stringify(wrong))
   }
 })

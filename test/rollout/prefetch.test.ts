@@ -1,4 +1,4 @@
-// One tree lies ready at a time: which one, where a node is behind and the next rollout has begun.
+// Only one release can be staged at a time. Tests the choice when a lagging node has two.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -6,17 +6,17 @@ import { patient } from '../sim/fleets.ts'
 import { minutes } from './minutes.ts'
 import { World } from './world.ts'
 
-test('who is behind fetches one release, not two in turns', patient, (t) => {
+test('a lagging node does not alternate between fetching two releases', patient, (t) => {
   const nodes = 60
   const world = new World({ nodes, latencyMs: 10_000 })
   world.installed(world.release(1, minutes(nodes)))
   world.run(MINUTE)
   const second = world.release(2, minutes(nodes))
-  const isOver = () =>
+  const isCompleted = () =>
     world.nodes.every(({ memory }) => memory.runs[toHex(second)]?.phase === 'completed')
-  world.run(6 * HOUR, isOver)
+  world.run(6 * HOUR, isCompleted)
   const late = world.nodes.filter(({ running }) => toHex(running!) !== toHex(second))
-  t.ok(isOver() && late.length > 0, `${late.length} nodes are held back until the end`)
+  t.ok(isCompleted() && late.length > 0, `${late.length} nodes are held back until the end`)
   world.release(3, minutes(nodes))
   const fetched = new Map(late.map((node) => [node, ['']]))
   world.run(10 * MINUTE, () => {
@@ -28,8 +28,8 @@ test('who is behind fetches one release, not two in turns', patient, (t) => {
   })
   t.ok(
     late.every(({ attempts }) => attempts.length === 1),
-    'each moved on, to this one or the next'
+    'each upgraded exactly once'
   )
-  const most = Math.max(...[...fetched.values()].map((names) => names.length - 1))
-  t.ok(most <= 3, `${most} fetches at most`)
+  const maxFetches = Math.max(...[...fetched.values()].map((names) => names.length - 1))
+  t.ok(maxFetches <= 3, `${maxFetches} fetches at most`)
 })

@@ -1,5 +1,5 @@
-// A plan may ask its controls to restart what they run, so that what a restart alone adds is in
-// both arms. They enrol first, restart then, and are as old as that restart.
+// A plan can make controls restart, so that failures caused by restarting affect both arms. A
+// control enrols, restarts, and times its checkpoints from the restart.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -17,8 +17,8 @@ const file = {
   gate: { control: 'sham-restart', settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
 }
 
-/** Forty nodes of which the second release has just reached the first stage. */
-function begun(prepare: (world: World) => void = () => undefined) {
+/** Runs 40 nodes until the first stage of the second release opens. */
+function startRollout(prepare: (world: World) => void = () => undefined) {
   const world = new World({ nodes: 40, latencyMs: 1_000 })
   const { policy } = readPolicyFile(file, { nodes: 40 })
   world.installed(world.release(1, policy))
@@ -28,37 +28,37 @@ function begun(prepare: (world: World) => void = () => undefined) {
   return { world, release }
 }
 
-const mineOf = ({ memory }: WorldNode, release: Bytes) => memory.runs[toHex(release)]?.mine ?? []
+const enrolments = ({ memory }: WorldNode, release: Bytes) => memory.runs[toHex(release)]?.mine ?? []
 const isControl = (node: WorldNode, release: Bytes) =>
-  mineOf(node, release).some(({ arm }) => arm === 'control')
-const saidBy = (world: World, { index }: WorldNode) =>
+  enrolments(node, release).some(({ arm }) => arm === 'control')
+const reportsBy = (world: World, { index }: WorldNode) =>
   world.said.flatMap(({ node, atMs, draft: { body, stage } }) =>
     node === index && stage === 1 && (body.tag === 'enrol' || body.tag === 'outcome')
       ? [{ atMs, word: body.tag === 'enrol' ? 'enrol' : body.outcome.result }]
       : []
   )
 
-test('a control enrols, restarts what it runs, and its age counts from there', (t) => {
-  const { world, release } = begun()
+test('a control enrols, restarts and times its checkpoints from the restart', (t) => {
+  const { world, release } = startRollout()
   const control = world.nodes.find((node) => isControl(node, release))!
-  t.alike(control.decision?.act, { tag: 'restart', release }, 'in the very decision that enrols')
+  t.alike(control.decision?.act, { tag: 'restart', release }, 'in the same decision as the enrolment')
   t.alike(
-    saidBy(world, control).map(({ word }) => word),
+    reportsBy(world, control).map(({ word }) => word),
     ['enrol']
   )
   world.run(5 * MINUTE)
   const { atMs } = control.restarted!
-  t.is(mineOf(control, release)[0]?.sinceMs, atMs)
-  const [, first] = saidBy(world, control)
+  t.is(enrolments(control, release)[0]?.sinceMs, atMs)
+  const [, first] = reportsBy(world, control)
   t.alike([first?.word, first?.atMs], ['ok', atMs + MINUTE])
   t.ok(
     world.nodes.every((node) => isControl(node, release) === (node.restarted !== null)),
-    'whoever is treated is not restarted beside'
+    'only controls restart'
   )
 })
 
-test('it restarts once for a stage, and the rollout completes like any other', (t) => {
-  const { world, release } = begun()
+test('a control restarts once per stage and the rollout completes', (t) => {
+  const { world, release } = startRollout()
   let restarts = 0
   const seen = new Map<WorldNode, Restarted | null>()
   world.run(6 * HOUR, () => {
@@ -69,38 +69,38 @@ test('it restarts once for a stage, and the rollout completes like any other', (
     return world.running(release) === 40
   })
   t.is(world.running(release), 40)
-  const enrolled = world.nodes.flatMap((node) => mineOf(node, release)).filter(isDone)
+  const enrolled = world.nodes.flatMap((node) => enrolments(node, release)).filter(isRestartingControl)
   t.is(restarts, enrolled.length)
 })
 
-const isDone = ({ arm, restarts }: ReturnType<typeof mineOf>[number]) =>
+const isRestartingControl = ({ arm, restarts }: ReturnType<typeof enrolments>[number]) =>
   arm === 'control' && restarts === true
 
-test('a restart that fails is a failed control; one that could not be is none', (t) => {
+test('a failed restart counts as a control failure; a skipped one does not', (t) => {
   for (const state of ['failed', 'kept'] as const) {
-    const { world, release } = begun()
+    const { world, release } = startRollout()
     const control = world.nodes.find((node) => isControl(node, release))!
     control.restartMs = Infinity
     control.restarted = { atMs: world.nowMs, state, cause: 'health' }
     world.wake()
     world.run(2 * MINUTE)
-    const said = saidBy(world, control).map(({ word }) => word)
-    t.alike(said, ['enrol', state === 'failed' ? 'fail' : 'ok'])
+    const results = reportsBy(world, control).map(({ word }) => word)
+    t.alike(results, ['enrol', state === 'failed' ? 'fail' : 'ok'])
   }
 })
 
-test('who refuses is compared with nobody, and gets the release all the same', (t) => {
-  const { world, release } = begun(({ nodes }) => {
+test('a node that refuses restarts joins neither arm but still upgrades', (t) => {
+  const { world, release } = startRollout(({ nodes }) => {
     for (const node of nodes) if (node.index % 4 === 0) node.self = { refusesRestart: true }
   })
   world.run(24 * HOUR, () => world.running(release) === 40)
   const refusing = world.nodes.filter(({ self }) => self.refusesRestart)
-  t.ok(refusing.every((node) => saidBy(world, node).length === 0 && node.restarted === null))
+  t.ok(refusing.every((node) => reportsBy(world, node).length === 0 && node.restarted === null))
   t.is(world.running(release), 40)
 })
 
-test('hold, pin, window and pause keep a control from its restart', (t) => {
-  const { world, release } = begun()
+test('a hold, pin, window or pause prevents the restart', (t) => {
+  const { world, release } = startRollout()
   const control = world.nodes.find((node) => isControl(node, release))!
   control.restartMs = Infinity
   const acts = (self: WorldNode['self']) =>
@@ -117,21 +117,21 @@ test('hold, pin, window and pause keep a control from its restart', (t) => {
   t.is(acts({}), 'wait')
 })
 
-/** What a plan file with these fields is refused for; null: it is taken. */
-function refusal(more: object): string | null {
+/** The validation error for a plan with these overrides, or null. */
+function planError(overrides: object): string | null {
   try {
-    readPolicyFile({ ...file, ...more }, { nodes: 40 })
+    readPolicyFile({ ...file, ...overrides }, { nodes: 40 })
   } catch (error) {
     return isOtaError(error, 'POLICY_INVALID') ? error.message : String(error)
   }
   return null
 }
 
-test('it is refused where nobody would be compared', (t) => {
-  t.is(refusal({}), null)
-  t.ok(refusal({ kind: 'params' })?.includes('gate.control'))
+test('sham-restart is rejected for parameter releases and the small plan', (t) => {
+  t.is(planError({}), null)
+  t.ok(planError({ kind: 'params' })?.includes('gate.control'))
   t.ok(
-    refusal({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes('control')
+    planError({ plan: 'small', stages: [], gate: { control: 'sham-restart' } })?.includes('control')
   )
-  t.ok(refusal({ gate: { control: 'restart' } })?.includes('gate.control'))
+  t.ok(planError({ gate: { control: 'restart' } })?.includes('gate.control'))
 })

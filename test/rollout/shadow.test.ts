@@ -1,4 +1,4 @@
-// Shadow first: before any node cuts over, the first able ones try a release beside what they run.
+// Tests the shadow phase, in which a few nodes try a release in a sandbox before any cutover.
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -6,7 +6,7 @@ import type { Policy } from '../../lib/records/authority/policy.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 
-type Found = 'ok' | 'fail' | 'unable'
+type ShadowResult = 'ok' | 'fail' | 'unable'
 
 const nodes = 120
 
@@ -24,13 +24,13 @@ function policyWith(shadow: object): Policy {
   ).policy
 }
 
-interface Play {
+interface Fixture {
   readonly world: World
   readonly release: Bytes
 }
 
-/** Everybody runs the first release; the second one has just been released. */
-function play(shadow: object, options: Partial<WorldOptions> = {}): Play {
+/** Creates a fleet on the first release and publishes the second. */
+function setup(shadow: object, options: Partial<WorldOptions> = {}): Fixture {
   const world = new World({ latencyMs: 1_000, nodes, ...options })
   world.installed(world.release(1, policyWith({ policy: 'off' })))
   world.run(MINUTE)
@@ -39,25 +39,25 @@ function play(shadow: object, options: Partial<WorldOptions> = {}): Play {
 
 const phaseOf = (node: WorldNode | undefined) => node?.decision?.view.phase
 
-function shadowLine({ world }: Play): string {
+function shadowLine({ world }: Fixture): string {
   const lines = world.nodes[0]?.decision?.conditions ?? []
   return lines.find(({ id }) => id === 'shadow')?.text ?? ''
 }
 
-/** The shadows end one after the other as given, the rest like the last. */
-function ending(...found: readonly Found[]): (node: WorldNode) => Found {
+/** Yields the given shadow results in order, then repeats the last. */
+function shadowResults(...results: readonly ShadowResult[]): (node: WorldNode) => ShadowResult {
   let at = 0
-  return () => found[Math.min(at++, found.length - 1)] ?? 'ok'
+  return () => results[Math.min(at++, results.length - 1)] ?? 'ok'
 }
 
-const cutOver = ({ world }: Play) => world.nodes.filter(({ attempts }) => attempts.length > 0)
+const cutOver = ({ world }: Fixture) => world.nodes.filter(({ attempts }) => attempts.length > 0)
 
-test('S115 nobody cuts over before the first able nodes have passed their shadows', (t) => {
-  const it = play({ wait: '20m' })
-  const { world, release } = it
+test('S115 no node cuts over until the first shadow runs pass', (t) => {
+  const fixture = setup({ wait: '20m' })
+  const { world, release } = fixture
   world.run(HOUR, () => phaseOf(world.nodes[0]) === 'filling')
   t.is(phaseOf(world.nodes[0]), 'filling')
-  t.is(cutOver(it).length, 0, 'until the stage opened')
+  t.is(cutOver(fixture).length, 0, 'until the stage opened')
   t.alike(world.pool.shadows(toHex(release)), {
     ok: 5,
     failed: 0,
@@ -65,76 +65,76 @@ test('S115 nobody cuts over before the first able nodes have passed their shadow
     operators: 0,
     causes: []
   })
-  t.is(shadowLine(it), 'shadows: 5 passed, 0 failed, 0 could not look')
+  t.is(shadowLine(fixture), 'shadows: 5 passed, 0 failed, 0 could not look')
   world.run(10 * MINUTE)
-  t.ok(cutOver(it).length > 5, 'then the stage takes its turns, nobody alone')
+  t.ok(cutOver(fixture).length > 5, 'the stage then opens without a solo canary')
 })
 
 test('S115 two failed shadows halt a release that no node ever ran', (t) => {
-  const it = play({ wait: '20m' }, { shadows: ending('fail') })
-  const { world, release } = it
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail') })
+  const { world, release } = fixture
   world.run(HOUR)
   t.alike(world.nodes[0]?.decision?.halted, [release])
-  t.is(cutOver(it).length, 0)
+  t.is(cutOver(fixture).length, 0)
   t.ok(world.pool.shadows(toHex(release)).failed >= 2)
 })
 
-test('S115 one failed shadow keeps one node from it, and nobody else', (t) => {
-  const it = play({ wait: '20m' }, { shadows: ending('fail', 'ok') })
-  const { world, release } = it
+test('S115 one failed shadow quarantines the release only on that node', (t) => {
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('fail', 'ok') })
+  const { world, release } = fixture
   world.run(HOUR, () => world.running(release) >= 5)
   t.ok(world.running(release) >= 5)
   t.is(world.nodes.filter(({ quarantine }) => quarantine.length > 0).length, 1)
 })
 
-test('S115 where nobody can look it is unchecked, which is no pass: one goes alone', (t) => {
-  const it = play({ wait: '20m' }, { shadows: ending('unable') })
-  const { world } = it
+test('S115 if no node can run a shadow, a solo canary goes first', (t) => {
+  const fixture = setup({ wait: '20m' }, { shadows: shadowResults('unable') })
+  const { world } = fixture
   world.run(19 * MINUTE)
   t.is(phaseOf(world.nodes[0]), 'shadow', 'not before the wait is over')
-  t.is(cutOver(it).length, 0)
+  t.is(cutOver(fixture).length, 0)
   world.run(3 * MINUTE)
-  t.is(cutOver(it).length, 1, 'one alone, until it has reported')
-  t.ok(shadowLine(it).startsWith('unchecked, which is no pass: 0 passed'), shadowLine(it))
+  t.is(cutOver(fixture).length, 1, 'one alone, until it has reported')
+  t.ok(shadowLine(fixture).startsWith('unchecked, which is no pass: 0 passed'), shadowLine(fixture))
   world.run(20 * MINUTE)
-  t.ok(cutOver(it).length > 1)
-  t.ok(shadowLine(it).startsWith('unchecked'), 'and that stays true of it')
+  t.ok(cutOver(fixture).length > 1)
+  t.ok(shadowLine(fixture).startsWith('unchecked'), 'still marked unchecked')
 })
 
 const tries = (world: World): number =>
   world.nodes.reduce((all, { attempts }) => all + attempts.length, 0)
 
-/** It enrols, switches, and is never heard of again. */
-function getsLost(node: WorldNode): 'good' {
+/** Makes a node go silent after upgrading. */
+function goSilent(node: WorldNode): 'good' {
   node.mute = true
   return 'good'
 }
 
-test('S115 after a lost node one more goes alone, and then people are asked', (t) => {
-  const shadows = ending('unable')
-  const crashing = play({ wait: '5m' }, { shadows, behaves: () => 'crash' })
-  const silent = play({ wait: '5m' }, { shadows, behaves: getsLost })
+test('S115 the rollout stalls after two solo canaries fail or go silent', (t) => {
+  const shadows = shadowResults('unable')
+  const crashing = setup({ wait: '5m' }, { shadows, behaves: () => 'crash' })
+  const silent = setup({ wait: '5m' }, { shadows, behaves: goSilent })
   for (const { world } of [crashing, silent]) {
     world.run(7 * MINUTE)
     t.is(tries(world), 1)
     world.run(4 * HOUR)
-    t.is(tries(world), 2, 'never a crowd')
+    t.is(tries(world), 2, 'only two nodes tried it')
     t.is(phaseOf(world.nodes[0]), 'stalled')
     const reasons = world.nodes[0]?.decision?.view.reasons ?? []
     t.ok(reasons.some((reason) => reason.startsWith('2 nodes went alone')))
   }
 })
 
-test('S115 a policy that requires a shadow holds where nobody can look', (t) => {
-  const it = play({ wait: '5m', policy: 'require' }, { shadows: ending('unable') })
-  it.world.run(4 * HOUR)
-  t.is(cutOver(it).length, 0)
-  t.is(phaseOf(it.world.nodes[0]), 'shadow')
+test('S115 a required shadow blocks the rollout if no node can run one', (t) => {
+  const fixture = setup({ wait: '5m', policy: 'require' }, { shadows: shadowResults('unable') })
+  fixture.world.run(4 * HOUR)
+  t.is(cutOver(fixture).length, 0)
+  t.is(phaseOf(fixture.world.nodes[0]), 'shadow')
 })
 
 test('S61 in an open network failed shadows hold for a time, and never halt', (t) => {
-  const it = play({ wait: '5m' }, { shadows: ending('fail'), open: true })
-  it.world.run(4 * HOUR)
-  t.is(cutOver(it).length, 0)
-  t.alike(it.world.nodes[0]?.decision?.halted, [])
+  const fixture = setup({ wait: '5m' }, { shadows: shadowResults('fail'), open: true })
+  fixture.world.run(4 * HOUR)
+  t.is(cutOver(fixture).length, 0)
+  t.alike(fixture.world.nodes[0]?.decision?.halted, [])
 })

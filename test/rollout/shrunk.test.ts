@@ -1,3 +1,4 @@
+/** Tests that a sharp drop in the census holds a rollout. */
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
@@ -5,7 +6,7 @@ import { World } from './world.ts'
 
 const nodes = 120
 
-/** The first bake lasts as long as the play. */
+/** The first bake lasts as long as the test. */
 const { policy } = readPolicyFile(
   {
     plan: 'custom',
@@ -20,7 +21,7 @@ const { policy } = readPolicyFile(
   { nodes }
 )
 
-test('S63 a fleet that shrinks by two fifths holds the next stage until they are back', (t) => {
+test('S63 losing 40 % of the fleet holds the rollout until the nodes return', (t) => {
   const world = new World({ latencyMs: 10_000, nodes })
   world.installed(world.release(1, policy))
   world.run(MINUTE)
@@ -31,7 +32,7 @@ test('S63 a fleet that shrinks by two fifths holds the next stage until they are
   t.absent(isShrunk(), 'three quiet hours')
   const gone = world.nodes.slice(-48)
   for (const node of gone) node.mute = true
-  // Two censuses must lack them: one that has just begun is not a drop.
+  // The nodes must miss two censuses, since the current one may be incomplete.
   world.run(3 * HOUR, isShrunk)
   t.ok(reasons().includes('the fleet has shrunk from 120 to 72 nodes'), reasons().join('; '))
   for (const node of gone) node.mute = false

@@ -1,3 +1,4 @@
+/** Tests staged rollouts on a simulated fleet. */
 import test from 'brittle'
 import { toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -12,7 +13,7 @@ import { makeRelease } from '../tools/people.ts'
 import { World, type WorldNode, type WorldOptions } from './world.ts'
 
 /** Five stages with bakes of minutes. */
-function minutes(nodes: number, more: object = {}): Policy {
+function quickPlan(nodes: number, overrides: object = {}): Policy {
   return readPolicyFile(
     {
       plan: 'custom',
@@ -23,7 +24,7 @@ function minutes(nodes: number, more: object = {}): Policy {
       shadow: { policy: 'off' },
       gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
       deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-      ...more
+      ...overrides
     },
     { nodes }
   ).policy
@@ -31,13 +32,13 @@ function minutes(nodes: number, more: object = {}): Policy {
 
 function fleet(options: WorldOptions): { world: World; first: Bytes } {
   const world = new World({ latencyMs: 10_000, ...options })
-  const first = world.release(1, minutes(options.nodes))
+  const first = world.release(1, quickPlan(options.nodes))
   world.installed(first)
   world.run(MINUTE)
   return { world, first }
 }
 
-/** The first starts go well, every later one crashes. */
+/** The first `count` starts succeed and all later ones crash. */
 function goodFirst(count: number): () => 'good' | 'crash' {
   let starts = 0
   return () => (starts++ < count ? 'good' : 'crash')
@@ -48,7 +49,7 @@ const stageOf = (node: WorldNode | undefined) => node?.decision?.view.stage ?? 0
 
 test('two hundred nodes widen stage by stage and complete, the hold-back last', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   let exposedAtFirst = 0
   world.run(6 * HOUR, () => {
     if (stageOf(world.nodes[0]) === 1)
@@ -58,7 +59,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
   t.ok(exposedAtFirst > 4 && exposedAtFirst < 30, `${exposedAtFirst} nodes in the first 5 %`)
   t.ok(
     world.nodes.every((node) => phaseOf(node) === 'completed'),
-    'everybody sees it completed'
+    'completed on every node'
   )
   world.run(10 * MINUTE)
   t.is(world.running(release), 200)
@@ -68,7 +69,7 @@ test('two hundred nodes widen stage by stage and complete, the hold-back last', 
 
 test('S68 a crashing release is halted in its first stage and undone', (t) => {
   const { world, first } = fleet({ nodes: 200, behaves: () => 'crash' })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(HOUR)
   t.alike(world.nodes[0]?.decision?.halted, [release])
   t.is(stageOf(world.nodes[0]), 1)
@@ -77,33 +78,33 @@ test('S68 a crashing release is halted in its first stage and undone', (t) => {
   t.is(world.running(first), 200)
   t.ok(
     world.nodes.every(({ attempts }) => attempts.length <= 1),
-    'nobody tries it again'
+    'no retries'
   )
 })
 
-test('S64 who was well takes back too, spread, while few are exposed', (t) => {
+test('S64 healthy nodes also roll back when exposure is low', (t) => {
   const { world, first } = fleet({ nodes: 200, behaves: goodFirst(3) })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(2 * HOUR, () => world.nodes[0]?.decision?.halted.length === 1)
-  const on = world.running(release)
-  t.ok(on > 0, `${on} healthy nodes run it when it halts`)
+  const upgraded = world.running(release)
+  t.ok(upgraded > 0, `${upgraded} healthy nodes run it when it halts`)
   world.run(2 * MINUTE)
   t.is(world.running(first), 200)
 })
 
-test('S64 onHalt stop: nothing new starts, nobody takes back', (t) => {
+test('S64 onHalt "stop" ends upgrades without rolling back', (t) => {
   const { world } = fleet({ nodes: 200, behaves: goodFirst(3) })
-  const release = world.release(2, minutes(200, { onHalt: 'stop' }))
+  const release = world.release(2, quickPlan(200, { onHalt: 'stop' }))
   world.run(2 * HOUR, () => world.nodes[0]?.decision?.halted.length === 1)
-  const on = world.running(release)
+  const upgraded = world.running(release)
   world.run(10 * MINUTE)
-  t.is(world.running(release), on)
-  t.ok(on > 0)
+  t.is(world.running(release), upgraded)
+  t.ok(upgraded > 0)
 })
 
 test('S63 without coverage the evidence holds and stalls, and does not halt', (t) => {
   const { world } = fleet({ nodes: 200, behaves: () => 'crash', coverage: 800_000 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(2 * HOUR)
   t.alike(world.nodes[0]?.decision?.halted, [])
   t.is(phaseOf(world.nodes[0]), 'stalled')
@@ -112,12 +113,12 @@ test('S63 without coverage the evidence holds and stalls, and does not halt', (t
   world.coverage = 1_000_000
   const halted = () => world.nodes[0]?.decision?.halted ?? []
   world.run(HOUR, () => halted().length > 0)
-  t.alike(halted(), [release], 'and halts when the rest is heard')
+  t.alike(halted(), [release], 'halts once coverage is restored')
 })
 
-test('S62 a silent cohort never widens: the quota of reports is missing', (t) => {
+test('S62 a stage does not advance without its quota of reports', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   for (const node of world.nodes) node.mute = true
   world.run(4 * HOUR)
   t.is(stageOf(world.nodes[0]), 1)
@@ -127,25 +128,25 @@ test('S62 a silent cohort never widens: the quota of reports is missing', (t) =>
 
 test('S69 a newer release waits; `supersedes` ends the live one where it is', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const second = world.release(2, minutes(200))
+  const second = world.release(2, quickPlan(200))
   world.run(10 * MINUTE)
-  const third = world.release(3, minutes(200))
+  const third = world.release(3, quickPlan(200))
   world.run(MINUTE)
   t.alike(world.nodes[0]?.decision?.view.release, second)
   t.alike(world.nodes[0]?.decision?.view.queued, [third])
-  const on = world.running(second)
-  const fourth = world.release(4, minutes(200), { supersedes: second })
+  const upgraded = world.running(second)
+  const fourth = world.release(4, quickPlan(200), { supersedes: second })
   world.run(2 * MINUTE)
   t.alike(world.nodes[0]?.decision?.view.release, fourth)
-  t.ok(world.running(second) <= on + 1, 'never started again')
+  t.ok(world.running(second) <= upgraded + 1, 'never started again')
   world.run(6 * HOUR)
   t.is(world.running(fourth), 200)
-  t.is(world.running(third), 0, 'the one passed over never starts')
+  t.is(world.running(third), 0, 'the skipped release never starts')
 })
 
 test('S66 a widen skips waiting, but not the first bake', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(2 * MINUTE)
   world.control(release, { action: 'widen', stage: 3 })
   world.run(MINUTE)
@@ -154,33 +155,33 @@ test('S66 a widen skips waiting, but not the first bake', (t) => {
   t.ok(stageOf(world.nodes[0]) >= 3)
 })
 
-test('S57 a signed policy that cannot be read holds everybody', (t) => {
+test('S57 an invalid signed policy blocks every node', (t) => {
   const { world } = fleet({ nodes: 10 })
-  const policy = minutes(10)
+  const policy = quickPlan(10)
   const gate = { ...policy.gate, rho0: 9_000 }
   const release = world.release(2, { ...policy, gate })
   world.run(2 * HOUR)
   t.is(world.running(release), 0)
-  const line = world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'policy')
-  t.is(line?.ok, false)
-  t.ok(line?.text.includes('gate.rho0'))
+  const condition = world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'policy')
+  t.is(condition?.ok, false)
+  t.ok(condition?.text.includes('gate.rho0'))
 })
 
-test('attestations that lack hold, and say so', (t) => {
+test('missing attestations block the release with a failed condition', (t) => {
   const { world } = fleet({ nodes: 10 })
-  const policy = minutes(10)
+  const policy = quickPlan(10)
   const release = world.release(2, { ...policy, others: { ...policy.others, attest: 2 } })
   world.run(2 * HOUR)
   t.is(world.running(release), 0)
-  const line = world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'attestations')
-  t.is(line?.ok, false)
+  const condition = world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'attestations')
+  t.is(condition?.ok, false)
 })
 
-test('nobody able to shadow: unchecked, then one node alone before the stage opens', (t) => {
+test('without shadow runs, a solo canary precedes the first stage', (t) => {
   const { world } = fleet({ nodes: 200, shadows: () => 'unable' })
-  const release = world.release(2, minutes(200, { shadow: { policy: 'prefer', wait: '10m' } }))
+  const release = world.release(2, quickPlan(200, { shadow: { policy: 'prefer', wait: '10m' } }))
   world.run(9 * MINUTE)
-  t.is(world.running(release), 0, 'the wait for able nodes')
+  t.is(world.running(release), 0, 'waiting for shadow results')
   world.run(3 * MINUTE)
   const alone = world.running(release)
   t.ok(alone >= 1 && alone <= 3, `${alone} alone`)
@@ -188,9 +189,9 @@ test('nobody able to shadow: unchecked, then one node alone before the stage ope
   t.is(world.running(release), 200)
 })
 
-test('S58 a node that reports out of its turn is dropped by every reader', (t) => {
+test('S58 a report for the wrong arm is ignored', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(10)
   const rollout = world.pool.rollout(toHex(release))!
   const seed = rollout.lottery.seed
@@ -211,55 +212,55 @@ test('S58 a node that reports out of its turn is dropped by every reader', (t) =
   }
   t.is(offer(enrol('treated')), 'ignored')
   t.is(world.pool.fold(toHex(release)).n, 0)
-  t.is(offer(enrol('control')), 'accepted', 'and its own arm counts')
+  t.is(offer(enrol('control')), 'accepted', 'the assigned arm is accepted')
 })
 
 test('S49 another platform or channel is not eligible, with the reason', (t) => {
   const { world } = fleet({ nodes: 10 })
   const node = world.nodes[0]!
   node.self = { platform: 'win32-x64' }
-  world.release(2, minutes(10))
+  world.release(2, quickPlan(10))
   world.step(node)
-  const line = node.decision?.conditions.find(({ id }) => id === 'platform')
-  t.is(line?.ok, false)
-  t.ok(line?.text.includes('win32-x64') && line.text.includes('linux-x64'))
+  const condition = node.decision?.conditions.find(({ id }) => id === 'platform')
+  t.is(condition?.ok, false)
+  t.ok(condition?.text.includes('win32-x64') && condition.text.includes('linux-x64'))
   node.self = { channel: 'beta' }
   world.step(node)
   t.is(node.decision?.about, null)
   t.is(node.decision?.act.tag, 'wait')
 })
 
-test('S51 of a release of three components, one missing here, nothing is used', (t) => {
+test('S51 a release missing a component for this platform is not installed', (t) => {
   const here = 'linux-x64'
   const all = ['', 'cache', 'index']
-  const judged = (offered: Readonly<Record<string, readonly string[]>>) => {
+  const platformCondition = (offered: Readonly<Record<string, readonly string[]>>) => {
     const { world } = fleet({ nodes: 1 })
     const [whole] = makeRelease(world.network.id, {}).artifacts
     const artifacts = Object.entries(offered).flatMap(([platform, components]) =>
       components.map((component): Artifact => ({ ...whole!, platform, component }))
     )
-    world.release(2, minutes(10), { artifacts })
+    world.release(2, quickPlan(10), { artifacts })
     world.step(world.nodes[0]!)
     t.is(world.nodes[0]?.decision?.act.tag, 'wait')
     return world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'platform')
   }
-  const missing = judged({ [here]: ['', 'cache'], 'darwin-arm64': all })
+  const missing = platformCondition({ [here]: ['', 'cache'], 'darwin-arm64': all })
   t.alike([missing?.ok, missing?.code], [false, 'INCOMPLETE'])
   t.ok(missing?.text.includes('lacks component index'))
-  const several = judged({ [here]: all })
-  t.alike([several?.ok, several?.code], [false, 'NOT_ELIGIBLE'], 'whole, but not for this version')
-  const named = judged({ [here]: ['cache'] })
+  const several = platformCondition({ [here]: all })
+  t.alike([several?.ok, several?.code], [false, 'NOT_ELIGIBLE'], 'complete but unsupported')
+  const named = platformCondition({ [here]: ['cache'] })
   t.alike([named?.ok, named?.code], [false, 'NOT_ELIGIBLE'])
 })
 
-test('S106 an abort at forty per cent takes back spread by ticket, not in one second', (t) => {
+test('S106 rollbacks after an abort are spread over time', (t) => {
   const { world } = fleet({ nodes: 200 })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(8 * HOUR, () => world.running(release) > 120)
-  const on = world.running(release)
+  const upgraded = world.running(release)
   world.control(release, { action: 'abort' })
   world.run(1_000)
-  t.ok(on - world.running(release) < on / 4, 'a few in the first second of a minute')
+  t.ok(upgraded - world.running(release) < upgraded / 4, 'a few in the first second of a minute')
   world.run(MINUTE)
   t.is(world.running(release), 0)
 })
@@ -267,7 +268,7 @@ test('S106 an abort at forty per cent takes back spread by ticket, not in one se
 test('a resume after a halt starts again with new reporters, and excluded keys stay out', (t) => {
   let broken = true
   const { world } = fleet({ nodes: 200, behaves: () => (broken ? 'crash' : 'good') })
-  const release = world.release(2, minutes(200))
+  const release = world.release(2, quickPlan(200))
   world.run(HOUR)
   t.alike(world.nodes[0]?.decision?.halted, [release])
   broken = false

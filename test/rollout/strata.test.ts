@@ -1,4 +1,4 @@
-// A plan may divide a fleet by labels: each part is compared with itself.
+// A plan can stratify the fleet by labels, so that arms are compared within each stratum.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -11,7 +11,7 @@ import { patient } from '../sim/fleets.ts'
 import { makeArtifact } from '../tools/people.ts'
 import { World } from './world.ts'
 
-const swift = {
+const fastPlan = {
   plan: 'custom',
   stages: [25, 50, 100].map((share) => ({ share, bake: '8m' })),
   prefetch: '1m',
@@ -20,13 +20,13 @@ const swift = {
 }
 const gate = { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] }
 
-function read(strata: unknown, more: object = {}) {
-  return readPolicyFile({ ...swift, gate: { ...gate, strata }, ...more }, { nodes: 60 }).policy
+function read(strata: unknown, overrides: object = {}) {
+  return readPolicyFile({ ...fastPlan, gate: { ...gate, strata }, ...overrides }, { nodes: 60 }).policy
 }
 
-function pathOf(act: () => unknown): string {
+function errorMessage(fn: () => unknown): string {
   try {
-    act()
+    fn()
   } catch (error) {
     if (isOtaError(error, 'POLICY_INVALID')) return error.message
     throw error
@@ -34,23 +34,23 @@ function pathOf(act: () => unknown): string {
   return 'taken'
 }
 
-test('strata are tests of labels, signed as they are written; anything else is refused', (t) => {
+test('strata are signed as label selectors, and invalid ones are rejected', (t) => {
   const policy = read(['site = a', ' rack in (1, 2) '])
   t.alike(strataOf(policy.ext), ['site = a', 'rack in (1, 2)'])
   t.is(strataOf(read([]).ext), 'none')
   t.is(toHex(withStrata([], ['a = b'])[0]!.bytes), '010561203d2062')
   t.alike(withStrata(policy.ext, []), [])
-  t.ok(pathOf(() => read(['site'])).includes('gate.strata[0]'))
-  t.ok(pathOf(() => read(['a = b', 'a = b'])).includes('two are the same'))
-  t.ok(pathOf(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7'))
-  t.ok(pathOf(() => read(['a = b'], { plan: 'small', stages: [] })).includes('plan small'))
+  t.ok(errorMessage(() => read(['site'])).includes('gate.strata[0]'))
+  t.ok(errorMessage(() => read(['a = b', 'a = b'])).includes('two are the same'))
+  t.ok(errorMessage(() => read(Array.from({ length: 8 }, (_, i) => `a = ${i}`))).includes('at most 7'))
+  t.ok(errorMessage(() => read(['a = b'], { plan: 'small', stages: [] })).includes('plan small'))
   const odd = { ...policy, ext: withStrata([], ['site ~ a']) }
-  t.ok(pathOf(() => checkPolicy(odd)).includes('gate.strata'), 'a node that meets it holds')
+  t.ok(errorMessage(() => checkPolicy(odd)).includes('gate.strata'), 'nodes reject it too')
   const broken = { ...policy, ext: [{ tag: 3, bytes: Uint8Array.of(9, 9) }] }
-  t.ok(pathOf(() => checkPolicy(broken)).includes('gate.strata'))
+  t.ok(errorMessage(() => checkPolicy(broken)).includes('gate.strata'))
 })
 
-test('nodes of a label are counted apart, and those without one together', patient, (t) => {
+test('each stratum is counted separately, with unlabelled nodes in their own', patient, (t) => {
   const world = new World({ nodes: 60, latencyMs: 10_000 })
   world.installed(world.release(1, read([])))
   for (const node of world.nodes) {
@@ -79,6 +79,6 @@ function strataFor(platforms: number): number | undefined {
   return rolloutsOf(world.believed).get(toHex(id))?.strata.length
 }
 
-test('platforms and labels share four bits; where they do not fit, platforms stay', (t) => {
+test('label strata are dropped if they do not fit in four bits with the platforms', (t) => {
   t.alike([1, 4, 5].map(strataFor), [3, 3, 0])
 })

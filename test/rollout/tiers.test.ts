@@ -1,4 +1,4 @@
-// Who carries more goes later; a fleet without leaves, or with few, still widens and completes.
+// Higher tiers upgrade later. A fleet with few or no leaf nodes must still complete.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
@@ -7,7 +7,7 @@ import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { compilePlan } from '../../lib/rollout/plan/presets.ts'
 import { World } from './world.ts'
 
-function plan(more: object = {}) {
+function plan(overrides: object = {}) {
   const file = {
     plan: 'custom',
     stages: [10, 30, 60, 100].map((share, i) => ({ share, bake: i === 0 ? '16m' : '8m' })),
@@ -15,28 +15,28 @@ function plan(more: object = {}) {
     shadow: { policy: 'off' },
     gate: { settle: '5s', checkpoints: ['1m', '3m', '10m', '30m', '60m'] },
     deadlines: { migrate: '10s', start: '10s', shadow: '10s' },
-    ...more
+    ...overrides
   }
   return readPolicyFile(file, { nodes: 80 }).policy
 }
 
-function fleet(lags: readonly (0 | 1 | 2)[], more: object = {}) {
+function fleet(lags: readonly (0 | 1 | 2)[], overrides: object = {}) {
   const world = new World({ nodes: 80, latencyMs: 10_000, lags })
   world.installed(world.release(1, plan()))
   world.run(MINUTE)
-  const release = world.release(2, plan(more))
+  const release = world.release(2, plan(overrides))
   const first = new Map<number, number>()
   world.run(2 * DAY, () => {
     for (const { index, memory } of world.nodes) {
-      const mine = memory.runs[toHex(release)]?.mine.find(({ arm }) => arm === 'treated')
-      if (mine !== undefined && !first.has(index)) first.set(index, mine.stage)
+      const enrolment = memory.runs[toHex(release)]?.mine.find(({ arm }) => arm === 'treated')
+      if (enrolment !== undefined && !first.has(index)) first.set(index, enrolment.stage)
     }
     return world.running(release) === 80
   })
   return { done: world.running(release), first }
 }
 
-test('arms of a stage follow from the tiers of the fleet', (t) => {
+test('arm sizes depend on the tier distribution', (t) => {
   const bands = bandsOf(compilePlan('short', { nodes: 1_000 }))
   const [one, two] = bands.list
   t.alike(armsOf(bands, one!, noTiers), { treatedPpm: 50_000, controlsPpm: 950_000 })
@@ -51,7 +51,7 @@ test('a fleet of normal nodes only begins one stage later, and completes', (t) =
   t.is(Math.min(...first.values()), 2)
 })
 
-test('leaves go first, critical nodes two stages later, and all of them arrive', (t) => {
+test('leaf nodes upgrade first and critical nodes two stages later', (t) => {
   const lags = [0, 1, 0, 2] as const
   const { done, first } = fleet(lags)
   t.is(done, 80)
@@ -62,7 +62,7 @@ test('leaves go first, critical nodes two stages later, and all of them arrive',
   t.ok(earliest(2) >= 3)
 })
 
-test('with `order: "random"` tiers count for nobody, and everybody is heard', (t) => {
+test('`order: "random"` ignores tiers', (t) => {
   const { done, first } = fleet([2], { order: 'random' })
   t.is(done, 80)
   t.is(Math.min(...first.values()), 1)

@@ -1,4 +1,4 @@
-// Votes of operators: what they let start, what they stop, and who counts for how much.
+// Tests operator votes: thresholds, vetoes, eligibility and weighting.
 import test from 'brittle'
 import { assert, nat, property, shuffledSubarray } from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -13,17 +13,17 @@ import { World, type WorldNode, type WorldOptions } from './world.ts'
 
 const votes = { need: 50, against: '20.1%', turnout: 60, within: '4h', of: 5 }
 
-function policy(more: object = { votes }) {
-  return readPolicyFile({ plan: 'small', ...more }, { nodes: 5 }).policy
+function policy(overrides: object = { votes }) {
+  return readPolicyFile({ plan: 'small', ...overrides }, { nodes: 5 }).policy
 }
 
-interface Play {
+interface Fixture {
   readonly world: World
   readonly release: Bytes
 }
 
 /** Five nodes with a vote each run the first release; the second one asks for their votes. */
-function play(terms: object = { votes }, options: Partial<WorldOptions> = {}): Play {
+function setup(terms: object = { votes }, options: Partial<WorldOptions> = {}): Fixture {
   const world = new World({ nodes: 0, ...options })
   for (let i = 0; i < 5; i++) world.addNode({ mayVote: true, operator: `o${i % 2}` })
   world.installed(world.release(1, policy({})))
@@ -34,7 +34,7 @@ function play(terms: object = { votes }, options: Partial<WorldOptions> = {}): P
 type Choice = Vote['choice']
 
 function ballot(
-  { world, release }: Play,
+  { world, release }: Fixture,
   node: WorldNode,
   choice: Choice,
   { seq = 1, resume = 0, atMs = world.nowMs, reason = '' } = {}
@@ -45,136 +45,136 @@ function ballot(
   return sealEvidence(bare, alloc(64))
 }
 
-const said = ({ world }: Play) =>
+const voteCondition = ({ world }: Fixture) =>
   world.nodes[0]?.decision?.conditions.find(({ id }) => id === 'votes')
 
-test('nobody starts before enough have voted for it', (t) => {
-  const it = play()
-  const { world, release } = it
+test('no node upgrades until the vote passes', (t) => {
+  const fixture = setup()
+  const { world, release } = fixture
   world.run(HOUR)
   t.is(world.running(release), 0)
-  t.alike([said(it)?.ok, said(it)?.code], [false, 'VOTE_NOT_MET'])
-  const text = said(it)?.text ?? ''
+  t.alike([voteCondition(fixture)?.ok, voteCondition(fixture)?.code], [false, 'VOTE_NOT_MET'])
+  const text = voteCondition(fixture)?.text ?? ''
   t.ok(/^0 yes, 0 no of 5: the vote is open for \d h$/.test(text), text)
-  for (const node of world.nodes.slice(0, 3)) t.is(world.hear(ballot(it, node, 1)), 'accepted')
+  for (const node of world.nodes.slice(0, 3)) t.is(world.hear(ballot(fixture, node, 1)), 'accepted')
   world.run(MINUTE)
   t.is(world.running(release), 0, 'two could still refuse it')
-  world.hear(ballot(it, world.nodes[3]!, 0))
-  world.hear(ballot(it, world.nodes[4]!, 1))
+  world.hear(ballot(fixture, world.nodes[3]!, 0))
+  world.hear(ballot(fixture, world.nodes[4]!, 1))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
 
-test('what is missing when the vote closes counts for nobody; then the shares decide', (t) => {
-  const it = play()
-  for (const node of it.world.nodes.slice(0, 3)) it.world.hear(ballot(it, node, 1))
-  it.world.run(6 * HOUR)
-  t.is(it.world.running(it.release), 5, 'three of five voted, all of them yes')
-  const short = play()
+test('when the vote closes, turnout and the votes cast decide', (t) => {
+  const fixture = setup()
+  for (const node of fixture.world.nodes.slice(0, 3)) fixture.world.hear(ballot(fixture, node, 1))
+  fixture.world.run(6 * HOUR)
+  t.is(fixture.world.running(fixture.release), 5, 'three of five voted, all of them yes')
+  const short = setup()
   for (const node of short.world.nodes.slice(0, 2)) short.world.hear(ballot(short, node, 1))
   short.world.run(6 * HOUR)
   t.is(short.world.running(short.release), 0, 'a turnout of two is too small')
-  t.ok(said(short)?.text.includes('closed'), said(short)?.text)
+  t.ok(voteCondition(short)?.text.includes('closed'), voteCondition(short)?.text)
   const next = short.world.release(3, policy({}))
   short.world.run(3 * HOUR)
-  t.is(short.world.running(next), 5, 'and the next release does not wait behind it')
+  t.is(short.world.running(next), 5, 'the next release is not blocked')
 })
 
-test('a veto holds, with its reason; who changes her mind is counted anew', (t) => {
-  const it = play()
-  const { world, release } = it
+test('a veto blocks with its reason, and a later vote replaces it', (t) => {
+  const fixture = setup()
+  const { world, release } = fixture
   const [a, b, ...others] = world.nodes
-  for (const node of others) world.hear(ballot(it, node, 1))
-  world.hear(ballot(it, a!, -1, { reason: 'breaks arm64' }))
-  world.hear(ballot(it, b!, -1))
+  for (const node of others) world.hear(ballot(fixture, node, 1))
+  world.hear(ballot(fixture, a!, -1, { reason: 'breaks arm64' }))
+  world.hear(ballot(fixture, b!, -1))
   world.run(HOUR)
   t.is(world.running(release), 0)
-  t.is(said(it)?.text, '3 yes, 2 no of 5: refused by vote ("breaks arm64")')
-  world.hear(ballot(it, a!, 1, { seq: 2 }))
-  t.is(world.hear(ballot(it, a!, -1, { seq: 1, reason: 'late' })), 'ignored', 'an older number')
-  world.hear(ballot(it, b!, 0, { seq: 2 }))
+  t.is(voteCondition(fixture)?.text, '3 yes, 2 no of 5: refused by vote ("breaks arm64")')
+  world.hear(ballot(fixture, a!, 1, { seq: 2 }))
+  t.is(world.hear(ballot(fixture, a!, -1, { seq: 1, reason: 'late' })), 'ignored', 'older sequence number')
+  world.hear(ballot(fixture, b!, 0, { seq: 2 }))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
 
-test('a resume of the signers asks anew', (t) => {
-  const it = play()
-  const { world, release } = it
-  for (const node of world.nodes) world.hear(ballot(it, node, -1))
+test('a resume opens a new vote', (t) => {
+  const fixture = setup()
+  const { world, release } = fixture
+  for (const node of world.nodes) world.hear(ballot(fixture, node, -1))
   world.run(5 * HOUR)
   world.control(release, { action: 'resume', resume: 1 })
   world.run(MINUTE)
-  t.is(said(it)?.text, '0 yes, 0 no of 5: the vote is open for 3 h')
-  for (const node of world.nodes) world.hear(ballot(it, node, 1, { resume: 1 }))
+  t.is(voteCondition(fixture)?.text, '0 yes, 0 no of 5: the vote is open for 3 h')
+  for (const node of world.nodes) world.hear(ballot(fixture, node, 1, { resume: 1 }))
   world.run(3 * HOUR)
   t.is(world.running(release), 5)
 })
 
-test('S60 only old slots with the right to vote count, each once, and nobody twice', (t) => {
-  const it = play({ plan: 'short', votes })
-  const { world, release } = it
+test('S60 only established members with voting rights count, once each', (t) => {
+  const fixture = setup({ plan: 'short', votes })
+  const { world, release } = fixture
   const hex = toHex(release)
   const plain = world.addNode()
   const young = world.addNode({ mayVote: true, issuedMs: world.nowMs })
-  t.is(world.hear(ballot(it, plain, 1)), 'ignored')
-  t.is(world.hear(ballot(it, young, 1)), 'ignored')
+  t.is(world.hear(ballot(fixture, plain, 1)), 'ignored')
+  t.is(world.hear(ballot(fixture, young, 1)), 'ignored')
   const [a, b] = world.nodes
-  t.is(world.hear(ballot(it, a!, 1, { atMs: world.nowMs - 2_000 })), 'accepted')
+  t.is(world.hear(ballot(fixture, a!, 1, { atMs: world.nowMs - 2_000 })), 'accepted')
   t.is(world.pool.votes(hex)?.yes, 1)
-  world.hear(ballot(it, a!, -1))
+  world.hear(ballot(fixture, a!, -1))
   const { yes, no } = world.pool.votes(hex)!
-  t.alike([yes, no], [0, 0], 'two words under one number say nothing')
+  t.alike([yes, no], [0, 0], 'conflicting votes cancel out')
   const late = world.pool.votes(hex)!.endMs + 2 * SECOND
   world.nowMs = late
-  t.is(world.hear(ballot(it, b!, 1, { atMs: late })), 'ignored', 'it has closed')
-  t.is(world.hear(ballot(it, b!, 1, { seq: 17 })), 'ignored', 'more words than a slot has')
+  t.is(world.hear(ballot(fixture, b!, 1, { atMs: late })), 'ignored', 'it has closed')
+  t.is(world.hear(ballot(fixture, b!, 1, { seq: 17 })), 'ignored', 'sequence number above the limit')
 })
 
-test('S60 where five operators vote none counts for more than a fifth', (t) => {
+test('S60 with five voting operators, each is capped at a fifth', (t) => {
   const world = new World({ nodes: 0 })
   for (let i = 0; i < 14; i++) {
     world.addNode({ mayVote: true, operator: i < 10 ? 'big' : `small${i}` })
   }
   world.installed(world.release(1, policy({})))
   const release = world.release(2, policy({ votes: { ...votes, of: 20 } }))
-  const it = { world, release }
+  const fixture = { world, release }
   const hex = toHex(release)
-  for (const node of world.nodes.slice(0, 13)) world.hear(ballot(it, node, 1))
+  for (const node of world.nodes.slice(0, 13)) world.hear(ballot(fixture, node, 1))
   t.is(world.pool.votes(hex)?.yes, 13, 'four operators')
-  world.hear(ballot(it, world.nodes[13]!, -1))
+  world.hear(ballot(fixture, world.nodes[13]!, -1))
   const counted = world.pool.votes(hex)!
   t.alike([counted.yes, counted.no], [4 + 3, 1], 'the fifth')
 })
 
-test('S61 in an open network a vote delays, and forces neither a start nor a stop', (t) => {
-  const it = play({ votes, gate: { openHold: '2h' } }, { open: true })
-  const { world, release } = it
-  for (const node of world.nodes) world.hear(ballot(it, node, 1))
+test('S61 in an open network a vote can only delay a release', (t) => {
+  const fixture = setup({ votes, gate: { openHold: '2h' } }, { open: true })
+  const { world, release } = fixture
+  for (const node of world.nodes) world.hear(ballot(fixture, node, 1))
   world.run(3 * HOUR)
-  t.is(world.running(release), 0, 'yes opens nothing before its time')
+  t.is(world.running(release), 0, 'yes votes do not close the vote early')
   world.run(4 * HOUR)
   t.is(world.running(release), 5)
-  const no = play({ votes, gate: { openHold: '2h' } }, { open: true })
+  const no = setup({ votes, gate: { openHold: '2h' } }, { open: true })
   for (const node of no.world.nodes) no.world.hear(ballot(no, node, -1))
   no.world.run(5 * HOUR)
-  t.is(no.world.running(no.release), 0, 'no holds for the time of a hold')
+  t.is(no.world.running(no.release), 0, 'no votes block for `openHold`')
   no.world.run(4 * HOUR)
   t.is(no.world.running(no.release), 5, 'and no longer')
 })
 
-test('the same votes in any order, some of them twice, give the same count', (t) => {
-  const it = play()
-  const { world } = it
-  const hex = toHex(it.release)
+test('the tally is independent of order and duplicates', (t) => {
+  const fixture = setup()
+  const { world } = fixture
+  const hex = toHex(fixture.release)
   const seat: PoolSeat = { issuedMs: 0, operator: 'one', lag: 0, mayVote: true, weight: 3 }
   const all = world.nodes.flatMap((node, i) => [
-    ballot(it, node, 1),
-    ballot(it, node, i % 2 === 0 ? -1 : 0, { seq: 2, reason: `r${i}` }),
-    ballot(it, node, 1, { seq: i < 2 ? 2 : 3 })
+    ballot(fixture, node, 1),
+    ballot(fixture, node, i % 2 === 0 ? -1 : 0, { seq: 2, reason: `r${i}` }),
+    ballot(fixture, node, 1, { seq: i < 2 ? 2 : 3 })
   ])
   const count = (votesHeard: readonly Evidence[]) => {
     const pool = new Pool(world.believed, { verify: () => true, seatOf: () => seat })
-    for (const one of votesHeard) pool.add(one, world.nowMs)
+    for (const vote of votesHeard) pool.add(vote, world.nowMs)
     return JSON.stringify(pool.votes(hex))
   }
   const expected = count(all)
@@ -188,7 +188,7 @@ test('the same votes in any order, some of them twice, give the same count', (t)
   t.pass('fifty orders')
 })
 
-test('a result is told early only when the missing votes could not change it', (t) => {
+test('a vote is decided early only if the missing votes cannot change it', (t) => {
   const shares = { needPpm: 500_000, againstPpm: 300_000, turnoutPpm: 0 }
   const weight = nat(30)
   assert(
@@ -205,5 +205,5 @@ test('a result is told early only when the missing votes could not change it', (
       return ends.every((end) => end === early)
     })
   )
-  t.pass('whatever the others say')
+  t.pass('early results are final')
 })

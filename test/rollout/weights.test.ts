@@ -1,4 +1,4 @@
-// What hangs on a node counts: heavy ones never fill a stage beyond its share of all weight.
+// Heavily weighted nodes are deferred so that a stage stays within its share of total weight.
 import test from 'brittle'
 import { array, assert, constant, integer, oneof, property } from 'fast-check'
 import { alloc, toHex, type Bytes } from '../../lib/base/bytes.ts'
@@ -45,7 +45,7 @@ const seatedOf = (weights: readonly number[]): readonly Seated[] =>
     seat: { issuedMs: 0, operator: 'one', lag: 0, weight }
   }))
 
-test('whatever nodes weigh, heavy ones keep to the share of a stage', patient, (t) => {
+test('heavy nodes never push a stage beyond its share of weight', patient, (t) => {
   const rollout = rolloutOf()
   const { bands, lottery } = rollout
   const weights = array(oneof(constant(1), integer({ min: 1, max: 500 })), {
@@ -56,24 +56,24 @@ test('whatever nodes weigh, heavy ones keep to the share of a stage', patient, (
     property(weights, (drawn) => {
       const seated = seatedOf(drawn)
       const all = weightOfAll(seated)
-      const held = heldByWeight(rollout, seated)
-      const goesIn = (one: Seated) =>
-        held.get(toHex(one.key)) ??
-        stageOf(bands, { u: placeOf(lottery.seed, one.key), who: 0, lag: 0 }) ??
+      const deferred = heldByWeight(rollout, seated)
+      const upgradeStage = (member: Seated) =>
+        deferred.get(toHex(member.key)) ??
+        stageOf(bands, { u: placeOf(lottery.seed, member.key), who: 0, lag: 0 }) ??
         Infinity
       for (const { stage, reachPpm } of bands.list) {
-        const gone = seated.filter((one) => goesIn(one) <= stage)
-        // light nodes go by their place alone, and may be over the share by the luck of the draw
+        const upgraded = seated.filter((member) => upgradeStage(member) <= stage)
+        // Light nodes are placed by the draw alone and may exceed the share by chance.
         const isBig = ({ seat }: Seated) => isHeavy(seat.weight ?? 1, all)
-        if (!gone.some((one) => isBig(one) && goesIn(one) === stage)) continue
-        if (weightOfAll(gone).weight * 1_000_000 > all.weight * reachPpm) return false
+        if (!upgraded.some((member) => isBig(member) && upgradeStage(member) === stage)) continue
+        if (weightOfAll(upgraded).weight * 1_000_000 > all.weight * reachPpm) return false
       }
       const isLater = ([hex, stage]: [string, number]) =>
-        seated.some((one) => {
-          const own = stageOf(bands, { u: placeOf(lottery.seed, one.key), who: 0, lag: 0 })
-          return toHex(one.key) === hex && isBigger(stage, own)
+        seated.some((member) => {
+          const own = stageOf(bands, { u: placeOf(lottery.seed, member.key), who: 0, lag: 0 })
+          return toHex(member.key) === hex && isBigger(stage, own)
         })
-      return [...held].every(isLater)
+      return [...deferred].every(isLater)
     })
   )
   t.pass()
@@ -83,20 +83,20 @@ function isBigger(stage: number, own: number | null): boolean {
   return own !== null && stage > own
 }
 
-test('nodes that weigh alike wait for nothing, and any order of the list gives the same', (t) => {
+test('equal weights defer no node, and input order does not matter', (t) => {
   const rollout = rolloutOf()
   t.is(heldByWeight(rollout, seatedOf(Array.from({ length: 300 }, () => 7))).size, 0)
   const seated = seatedOf(Array.from({ length: 300 }, (_, i) => (i % 9 === 0 ? 60 : 1)))
-  const held = heldByWeight(rollout, seated)
-  t.ok(held.size > 0)
+  const deferred = heldByWeight(rollout, seated)
+  t.ok(deferred.size > 0)
   t.alike(
     Object.fromEntries(heldByWeight(rollout, seated.toReversed())),
-    Object.fromEntries(held),
+    Object.fromEntries(deferred),
     'sorted by place'
   )
 })
 
-test('four nodes that carry half of a fleet go one by one, and say why', patient, (t) => {
+test('nodes with half of the fleet weight are deferred and report the reason', patient, (t) => {
   const weights = Array.from({ length: 20 }, (_, i) => (i === 5 ? 19 : 1))
   const world = new World({ nodes: 80, latencyMs: 10_000, weights })
   world.installed(world.release(1, plan))
@@ -109,18 +109,18 @@ test('four nodes that carry half of a fleet go one by one, and say why', patient
     for (const { index, decision, attempts } of heavies) {
       const line = decision?.conditions.find(({ id }) => id === 'weight')
       if (line?.ok === false) texts.set(index, line.text)
-      const isGone = attempts.length > 0 && !stages.has(index)
-      if (isGone) stages.set(index, decision?.view.phase === 'completed' ? 5 : decision!.view.stage)
+      const hasStarted = attempts.length > 0 && !stages.has(index)
+      if (hasStarted) stages.set(index, decision?.view.phase === 'completed' ? 5 : decision!.view.stage)
     }
     return world.running(release) === 80
   })
-  t.is(world.running(release), 80, 'everybody arrives')
-  const held = world.pool.heldByWeight(toHex(release))
-  t.ok(held.size > 0, 'the draw put some of them too early')
+  t.is(world.running(release), 80, 'all nodes upgrade')
+  const deferred = world.pool.heldByWeight(toHex(release))
+  t.ok(deferred.size > 0, 'the draw put some of them too early')
   for (const { index, hex } of heavies) {
-    const stage = held.get(hex)
+    const stage = deferred.get(hex)
     const until = stage === Infinity ? 'the end of the rollout' : `stage ${stage}`
     t.is(texts.get(index), stage === undefined ? undefined : `weight 19: it waits for ${until}`)
-    if (stage !== undefined) t.is(stages.get(index), Math.min(stage, 5), 'it went when it might')
+    if (stage !== undefined) t.is(stages.get(index), Math.min(stage, 5), 'upgraded in its deferred stage')
   }
 })

@@ -1,4 +1,4 @@
-// Maintenance windows: wall time of any zone, across midnight and changes of the clock.
+// Tests maintenance windows across time zones, midnight and daylight saving changes.
 import test from 'brittle'
 import { assert, constantFrom, integer, property, record } from 'fast-check'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -39,20 +39,20 @@ test('a window goes across midnight, and belongs to the day on which it began', 
   t.is(next(window, '2026-01-11T01:30:00Z'), 'closed until 2026-01-11T22:00:00.000Z')
 })
 
-test('a start that spring leaves out is the moment of the jump', (t) => {
+test('a start time skipped by daylight saving opens at the transition', (t) => {
   const window = berlin(sunday, '02:30', HOUR)
   t.is(next(window, '2026-03-29T00:59:00Z'), 'closed until 2026-03-29T01:00:00.000Z')
   t.is(next(window, '2026-03-29T01:00:00Z'), 'open until 2026-03-29T02:00:00.000Z')
 })
 
-test('a start that autumn brings twice is taken once, the first time', (t) => {
+test('a start time repeated by daylight saving opens only the first time', (t) => {
   const window = berlin(sunday, '02:30', HOUR)
   t.is(next(window, '2026-10-25T00:29:00Z'), 'closed until 2026-10-25T00:30:00.000Z')
   t.is(next(window, '2026-10-25T00:30:00Z'), 'open until 2026-10-25T01:30:00.000Z')
   t.is(next(window, '2026-10-25T01:30:00Z'), 'closed until 2026-11-01T01:30:00.000Z')
 })
 
-test('windows that follow each other are one, and an unknown zone never opens', (t) => {
+test('adjacent windows merge, and an unknown zone never opens', (t) => {
   const two = [berlin(everyDay, '00:00', 12 * HOUR), berlin(everyDay, '12:00', 12 * HOUR)]
   const now = at('2026-05-05T05:05:05Z')
   const { open, changesMs } = windowsAt(two, now, zoneOffset)
@@ -76,8 +76,8 @@ const zones = [
 ]
 const step = 15 * MINUTE
 
-/** The slow way: walk a clock of the zone until it first shows the start, on each day. */
-function slowly({ days, startMinute, lengthMs, tz }: Window, nowMs: number): boolean {
+/** Reference implementation: scans each day until local time reaches the start. */
+function isOpenByScan({ days, startMinute, lengthMs, tz }: Window, nowMs: number): boolean {
   const wall = (atMs: number): number => atMs + (zoneOffset(tz, atMs) ?? NaN)
   const today = Math.floor(wall(nowMs) / DAY)
   for (let day = today - 8; day <= today; day++) {
@@ -91,13 +91,13 @@ function slowly({ days, startMinute, lengthMs, tz }: Window, nowMs: number): boo
   return false
 }
 
-/** At every quarter of a day of the week to come. */
+/** Samples the next week every six hours. */
 function isOpenAllWeek(window: Window, fromMs: number): boolean {
   const moments = Array.from({ length: 28 }, (_, index) => fromMs + index * 6 * HOUR)
-  return moments.every((atMs) => slowly(window, atMs))
+  return moments.every((atMs) => isOpenByScan(window, atMs))
 }
 
-test('windows that leave no gap are open for ever, and no end of them is foretold', (t) => {
+test('windows without gaps are always open and have no closing time', (t) => {
   const now = at('2024-01-01T00:00:00Z')
   const twice = { days: 0b101, startMinute: 0, lengthMs: 5 * DAY, tz: 'UTC' }
   t.alike(windowsAt([twice], now, zoneOffset), { open: true, changesMs: null, unknownZone: null })
@@ -105,7 +105,7 @@ test('windows that leave no gap are open for ever, and no end of them is foretol
   t.is(windowsAt([short], now, zoneOffset).changesMs, at('2024-01-07T23:00:00Z'))
 })
 
-test('a window is open exactly when a clock of its zone says so', (t) => {
+test('windows agree with the reference implementation in every zone', (t) => {
   const window = record({
     days: integer({ min: 1, max: 127 }),
     startMinute: integer({ min: 0, max: 95 }).map((quarter) => quarter * 15),
@@ -113,7 +113,7 @@ test('a window is open exactly when a clock of its zone says so', (t) => {
     tz: constantFrom(...zones)
   })
   const from = at('2024-01-01T00:00:00Z') / step
-  // Half of the moments lie near a change of the clock, where faults would be.
+  // Half of the samples are near daylight saving transitions.
   const changes = ['2024-03-31T00:00:00Z', '2025-10-26T00:00:00Z', '2026-03-08T00:00:00Z']
   const anywhere = integer({ min: from, max: from + 4 * 366 * 96 }).map((n) => n * step)
   const near = constantFrom(...changes).chain((text) =>
@@ -121,14 +121,14 @@ test('a window is open exactly when a clock of its zone says so', (t) => {
   )
   for (const moments of [anywhere, near]) {
     assert(
-      property(window, moments, (one, nowMs) => {
-        const { open, changesMs } = windowsAt([one], nowMs, zoneOffset)
-        if (open !== slowly(one, nowMs)) return false
-        if (changesMs === null) return open && isOpenAllWeek(one, nowMs)
-        // What is foretold comes true, and not before.
+      property(window, moments, (sample, nowMs) => {
+        const { open, changesMs } = windowsAt([sample], nowMs, zoneOffset)
+        if (open !== isOpenByScan(sample, nowMs)) return false
+        if (changesMs === null) return open && isOpenAllWeek(sample, nowMs)
+        // The state changes exactly at the predicted time.
         return (
-          slowly(one, changesMs) !== open &&
-          slowly(one, Math.floor((changesMs - 1) / step) * step) === open
+          isOpenByScan(sample, changesMs) !== open &&
+          isOpenByScan(sample, Math.floor((changesMs - 1) / step) * step) === open
         )
       }),
       { numRuns: 150 }

@@ -35,7 +35,7 @@ import {
   type TrustSpec
 } from '../tools/people.ts'
 
-/** How the new version behaves on a node, in order of its attempts; `late`: after it was good. */
+/** How a release behaves on a node. `late` crashes after it has been reported good. */
 export type Behaviour = 'good' | 'crash' | 'late'
 
 const failsAfterMs: Readonly<Record<Behaviour, number>> = {
@@ -56,18 +56,18 @@ export interface WorldNode {
   goingTo: Bytes | null
   failsAtMs: number
   treatment: Treatment | null
-  /** Tries a release in a shadow until then, and what came of the last one. */
+  /** The shadow run in progress and its end time; `shadowed` is the last result. */
   shadowing: { readonly release: Bytes; readonly atMs: number } | null
   shadowed: DecideInput['node']['shadowed']
   quarantine: DecideInput['node']['quarantine']
-  /** What runs is started anew until then, and how the last time went. */
+  /** When the current restart ends; `restarted` is the last result. */
   restartMs: number
   restarted: Restarted | null
   health: Health | null
   nextMs: number
-  /** Switched off: it neither decides nor says anything. */
+  /** The node is offline: it makes no decisions and sends no evidence. */
   off: boolean
-  /** Says nothing, but decides. */
+  /** The node makes decisions but its evidence is dropped. */
   mute: boolean
   self: Partial<SelfFacts>
   decision: Decision | null
@@ -77,24 +77,24 @@ export interface WorldNode {
 export interface WorldOptions {
   readonly nodes: number
   readonly behaves?: (node: WorldNode, release: string, tries: number) => Behaviour
-  /** How a shadow ends on a node; absent: well. */
+  /** A node's shadow result. Default: 'ok'. */
   readonly shadows?: (node: WorldNode) => 'ok' | 'fail' | 'unable'
   /** Failure of controls: nodes whose old version breaks by itself. */
   readonly startMs?: number
   readonly latencyMs?: number
   readonly coverage?: number
   readonly open?: boolean
-  /** Tiers of the nodes, one after the other and again. */
+  /** Node tiers, assigned cyclically. */
   readonly lags?: readonly (0 | 1 | 2)[]
-  /** What the nodes weigh, likewise; absent: 1. */
+  /** Node weights, assigned cyclically. Default: 1. */
   readonly weights?: readonly number[]
-  /** Roles beside those of `testRoles`. */
+  /** Roles in addition to `testRoles`. */
   readonly roles?: TrustSpec['roles']
-  /** What else its first trust says. */
+  /** Other fields of the first trust statement. */
   readonly trust?: Omit<TrustSpec, 'roles'>
 }
 
-/** A fleet with one shared view of the evidence, stepped from event to event without a clock. */
+/** A fleet that shares one evidence pool and runs the real decision logic in simulated time. */
 export class World {
   readonly network = foundNetwork({ issuedMs: testNowMs - 300 * DAY })
   readonly nodes: WorldNode[] = []
@@ -117,7 +117,7 @@ export class World {
       ...options.trust
     })
     this.believed = believeNothing(this.network.id)
-    this.#take(this.network.first)
+    this.#admit(this.network.first)
     this.pool = new Pool(this.believed, {
       verify: () => true,
       seatOf: (hex) => this.#seats.get(hex) ?? null,
@@ -132,7 +132,7 @@ export class World {
   }
 
   #count(lag: number): number {
-    return this.#lags.filter((one) => one === lag).length
+    return this.#lags.filter((tier) => tier === lag).length
   }
 
   addNode(seat: Partial<PoolSeat> = {}): WorldNode {
@@ -173,12 +173,12 @@ export class World {
     return node
   }
 
-  /** Signs and spreads a release; returns its id. */
+  /** Signs and publishes a release. Returns its id. */
   release(seq: number, policy: Policy, fields: Partial<Release> = {}): Bytes {
     const head = headUnder(1, this.network.id, this.nowMs)
     const release = makeRelease(this.network.id, { head, seq, label: `r${seq}`, policy, ...fields })
     const statement = signRelease(this.network.id, release)
-    this.#take(statement)
+    this.#admit(statement)
     this.pool.setContext({ believed: this.believed })
     this.wake()
     return idOfStatement(statement)
@@ -188,13 +188,13 @@ export class World {
     const head = headUnder(1, this.network.id, this.nowMs)
     const control = makeControl(this.network.id, release, { head, ...fields })
     const statement = signControl(this.network.id, control)
-    this.#take(statement)
+    this.#admit(statement)
     this.pool.setContext({ believed: this.believed })
     this.wake()
     return idOfStatement(statement)
   }
 
-  /** A word of a key that the trust names, heard by everybody now. */
+  /** Delivers evidence to all nodes immediately. */
   hear(evidence: Evidence): string {
     const { answer } = this.pool.add(evidence, this.nowMs)
     this.wake()
@@ -206,13 +206,13 @@ export class World {
     return this.hear(brake({ network: this.network.id, release, by, seq, atMs, ttlMs }))
   }
 
-  /** Says what everybody believes, unless told otherwise. */
-  beacon(by: number, seq: number, said: Partial<Beacon> = {}): string {
+  /** Publishes a beacon for the current trust state. */
+  beacon(by: number, seq: number, overrides: Partial<Beacon> = {}): string {
     const { believed, nowMs: atMs } = this
-    return this.hear(beacon({ network: this.network.id, believed, by, seq, atMs, ...said }))
+    return this.hear(beacon({ network: this.network.id, believed, by, seq, atMs, ...overrides }))
   }
 
-  /** Everybody runs this release already. */
+  /** Marks the release as running on every node. */
   installed(release: Bytes): void {
     for (const node of this.nodes) node.running = release
   }
@@ -238,13 +238,13 @@ export class World {
     }
   }
 
-  /** One decision of one node, and what follows from it on its machine. */
+  /** Makes one decision for a node and simulates its action. */
   step(node: WorldNode): Decision {
-    this.#machine(node)
+    this.#advanceDeployment(node)
     const decision = decide(this.inputOf(node))
     node.memory = decision.memory
     node.decision = decision
-    for (const draft of decision.say) this.#say(node, draft)
+    for (const draft of decision.say) this.#publish(node, draft)
     let nextMs = decision.untilMs ?? Infinity
     const { act } = decision
     if (act.tag === 'fetch') {
@@ -268,7 +268,7 @@ export class World {
     return decision
   }
 
-  /** What a node would decide that saw this. */
+  /** Evaluates an input without changing the fleet. */
   decide(input: DecideInput): Decision {
     return decide(input)
   }
@@ -319,7 +319,7 @@ export class World {
     return this.nodes.filter(({ running }) => running !== null && equal(running, release)).length
   }
 
-  #say(node: WorldNode, draft: EvidenceDraft): void {
+  #publish(node: WorldNode, draft: EvidenceDraft): void {
     if (node.mute) return
     this.said.push({ atMs: this.nowMs, node: node.index, draft })
     const tsS = Math.floor(this.nowMs / 1_000)
@@ -334,8 +334,8 @@ export class World {
     node.attempts.push(toHex(release))
   }
 
-  /** The hands: a switch takes half a second, a crash follows a moment after. */
-  #machine(node: WorldNode): void {
+  /** Simulates the deployer: a cutover takes 500 ms and any crash follows shortly after. */
+  #advanceDeployment(node: WorldNode): void {
     this.#endShadow(node)
     if (this.nowMs >= node.restartMs) {
       node.restartMs = Infinity
@@ -344,8 +344,8 @@ export class World {
     const { goingTo } = node
     if (goingTo !== null && this.nowMs >= node.busyUntilMs) {
       const known = this.pool.rollout(toHex(goingTo))
-      const held = node.treatment
-      const tries = held !== null && equal(held.release, goingTo) ? held.tries : 0
+      const previous = node.treatment
+      const tries = previous !== null && equal(previous.release, goingTo) ? previous.tries : 0
       node.previous = node.running
       node.running = goingTo
       node.goingTo = null
@@ -389,7 +389,7 @@ export class World {
     node.quarantine = [...node.quarantine, { release, why: 'own', retryAtMs: null }]
   }
 
-  #take(statement: Parameters<typeof admit>[1]): void {
+  #admit(statement: Parameters<typeof admit>[1]): void {
     const verdict = admit(this.believed, statement, this.nowMs)
     if (verdict.tag !== 'admitted') throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
     this.believed = verdict.believed

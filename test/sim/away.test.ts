@@ -1,4 +1,4 @@
-// A fleet that was switched off for a month, and finds a release when it is back.
+// Simulates a fleet that finds a new release after a month offline.
 import test from 'brittle'
 import { HOUR, PPM } from '../../lib/base/units.ts'
 import { simEpochMs } from '../../lib/sim/network.ts'
@@ -8,7 +8,7 @@ test('S45 a whole fleet back from a month away reports after two censuses', pati
   const seed = seedFor(3)
   const enrolled: number[] = []
   const nodes = 300
-  const story = worldOf({
+  const result = worldOf({
     seed,
     nodes,
     away: { sharePpm: PPM, backMs: 2 * HOUR },
@@ -16,7 +16,7 @@ test('S45 a whole fleet back from a month away reports after two censuses', pati
       if (body.tag === 'enrol') enrolled.push(tsS * 1_000 - simEpochMs)
     }
   }).run()
-  t.is(story.ending, 'completed', replay(seed))
+  t.is(result.ending, 'completed', replay(seed))
   const first = Math.min(...enrolled) / HOUR
   t.ok(first >= 3 && first < 6, `the first one after ${first} h; ${replay(seed)}`)
 })

@@ -1,3 +1,4 @@
+/** Helpers for tests that run the fleet simulator. */
 import process from 'node:process'
 import type { Policy } from '../../lib/records/authority/policy.ts'
 import { compilePlan, presetFor } from '../../lib/rollout/plan/presets.ts'
@@ -5,18 +6,18 @@ import type { Effect } from '../../lib/sim/fate.ts'
 import type { WorldOptions } from '../../lib/sim/options.ts'
 import { World } from '../../lib/sim/world.ts'
 
-/** Seed of a test: its own, or the one a failure printed: `OTA_SEED=7 npm test`. */
-export function seedFor(own: number): number {
-  const told = process.env['OTA_SEED']
-  return told === undefined ? own : Number(told)
+/** The test's default seed, unless overridden as in `OTA_SEED=7 npm test`. */
+export function seedFor(defaultSeed: number): number {
+  const override = process.env['OTA_SEED']
+  return override === undefined ? defaultSeed : Number(override)
 }
 
-/** What a failure says, so that it can be played again. */
+/** An assertion message that explains how to reproduce a failure. */
 export function replay(seed: number): string {
   return `replay with OTA_SEED=${seed}`
 }
 
-/** Whole fleets on a busy machine take longer than one assertion does. */
+/** Test options for fleet simulations, which are slow on a loaded machine. */
 export const patient = { timeout: 280_000 }
 
 export const crash = (times: number): Effect => ({ tag: 'crash', times })
@@ -27,7 +28,7 @@ export function planFor(nodes: number): Policy {
   return compilePlan(presetFor(nodes), { nodes })
 }
 
-/** Plan standard with fewer reporters: the same stages and rules in a quarter of the time. */
+/** The standard plan with fewer reporters, which simulates four times faster. */
 export function quickStandard(nodes: number): Policy {
   const policy = compilePlan('standard', { nodes })
   const stages = policy.plan.stages.map((stage) => ({
@@ -40,7 +41,7 @@ export function quickStandard(nodes: number): Policy {
   return { ...policy, plan: { ...policy.plan, stages } }
 }
 
-/** A fleet with a base rate of 1 %. */
+/** Creates a simulation with a base failure rate of 1 %. */
 export function worldOf(options: Partial<WorldOptions> & { readonly seed: number }): World {
   const nodes = options.nodes ?? 2_000
   return new World({ nodes, policy: planFor(nodes), basePpm: 10_000, effect: none, ...options })

@@ -1,4 +1,4 @@
-// `ota-publish rehearse` in memory: the same words for the same seed, and every misuse by name.
+// Tests `ota-publish rehearse` in process: deterministic output and usage errors.
 import test from 'brittle'
 import { readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -22,7 +22,7 @@ async function rehearse(...argv: readonly string[]) {
 
 function noop(): void {}
 
-test('the same seed prints the same text twice, and says how it ended', async (t) => {
+test('the same seed prints the same output, including the result', async (t) => {
   const argv = ['--nodes', '400', '--effect', 'crash=100x', '--base', '1%', '--seed', '5']
   const first = await rehearse(...argv)
   t.is(first.exit, 0)
@@ -35,7 +35,7 @@ test('the same seed prints the same text twice, and says how it ended', async (t
   t.unlike((await rehearse(...argv.slice(0, -1), '6')).stdout, first.stdout)
 })
 
-test('runs take the seeds that follow, and each can be played alone', async (t) => {
+test('--runs uses consecutive seeds, each reproducible on its own', async (t) => {
   const argv = ['--nodes', '20', '--effect', 'crash=100x']
   const { stdout } = await rehearse(...argv, '--runs', '3', '--seed', '8')
   const lines = stdout.trimEnd().split('\n')
@@ -67,19 +67,19 @@ test('--json gives one object per line, every moment, and final last', async (t)
   t.is(lines[1]?.data['exposedPpm'], 1_000_000)
 })
 
-test('a policy file is played as it is written, and refused as propose refuses it', async (t) => {
+test('a plan file is simulated, and validated as by propose', async (t) => {
   const file = join(await t.tmp(), 'plan.json')
   writeFileSync(file, '{"plan":"small","gate":{"settle":"30s"}}')
-  const played = await rehearse('--nodes', '5', '--base', '0', '--plan', file)
-  t.is(played.exit, 0)
-  t.ok(played.stdout.includes('completed'))
+  const accepted = await rehearse('--nodes', '5', '--base', '0', '--plan', file)
+  t.is(accepted.exit, 0)
+  t.ok(accepted.stdout.includes('completed'))
   writeFileSync(file, '{"plan":"small","paln":1}')
   const refused = await rehearse('--plan', file, '--json')
   t.is(refused.exit, 2)
   t.ok(refused.stdout.includes('POLICY_INVALID'))
 })
 
-test('what people and auditors would say is taken as given, and a stall says why', async (t) => {
+test('approvals are assumed, and a stall prints its reason', async (t) => {
   const file = join(await t.tmp(), 'plan.toml')
   const asks = 'level = "stage"\nattest = 2\nend = 2020-01-01T00:00:00Z\n[votes]\nneed = 50\n'
   writeFileSync(
@@ -88,8 +88,8 @@ test('what people and auditors would say is taken as given, and a stall says why
   )
   const small = await rehearse('--nodes', '4', '--base', '0', '--plan', file)
   const [head = '', first = ''] = small.stdout.split('\n')
-  const given = 'approvals, votes, attestations, for whom it is, start and end'
-  t.ok(head.endsWith(`  given ${given}`), head)
+  const assumed = 'approvals, votes, attestations, for whom it is, start and end'
+  t.ok(head.endsWith(`  given ${assumed}`), head)
   t.ok(first.startsWith('seed 1: completed'), first)
   const lost = await rehearse('--nodes', '60', '--liars', '100%:lost', '--base', '0')
   const lines = lost.stdout.split('\n')
@@ -102,7 +102,7 @@ const effects =
   '--effect is none, a factor like crash=5x, more time like latency=+20%, ' +
   'or what a start alone adds like restart=+1%'
 
-test('each misuse has its sentence and exits 2', async (t) => {
+test('each usage error prints its message and exits with 2', async (t) => {
   const cases: readonly [readonly string[], string][] = [
     [['--nodes', '0'], '--nodes is a whole number from 1 to 1000000, got "0"'],
     [['--nodes', '1e4'], '--nodes is a whole number from 1 to 1000000, got "1e4"'],
@@ -125,11 +125,11 @@ test('each misuse has its sentence and exits 2', async (t) => {
     [['--plan', 'nope'], '--plan: "nope" is neither a preset nor a file'],
     [['--htlm', 'x'], 'unknown flag --htlm']
   ]
-  for (const [argv, sentence] of cases) {
+  for (const [argv, message] of cases) {
     const { exit, stderr, stdout } = await rehearse(...argv)
     t.is(exit, 2, argv.join(' '))
-    t.is(stderr.split('\n')[0], `ota-publish: error: ${sentence}`)
-    t.is(stdout, '', 'nothing is played')
+    t.is(stderr.split('\n')[0], `ota-publish: error: ${message}`)
+    t.is(stdout, '', 'no simulation runs')
   }
 })
 
@@ -142,7 +142,7 @@ test('S115 a release that fails in its shadows is halted before any node cuts ov
   t.ok(/^first shadows: 0 passed, \d failed, 0 could not look$/.test(lines[3] ?? ''), lines[3])
 })
 
-test('a page with plots needs nothing else, and is the same for the same seed', async (t) => {
+test('the HTML report is self-contained and deterministic', async (t) => {
   const folder = await t.tmp()
   const argv = ['--nodes', '20', '--effect', 'crash=100x', '--runs', '3', '--html']
   const pages = []
@@ -154,14 +154,14 @@ test('a page with plots needs nothing else, and is the same for the same seed', 
   }
   const [page = '', again] = pages
   t.is(page, again)
-  t.is(page.match(/class="line halted"/g)?.length, 3, 'one line a run')
+  t.is(page.match(/class="line halted"/g)?.length, 3, 'one line per run')
   t.is(page.match(/<svg/g)?.length, 3, 'three plots')
-  t.ok(page.includes('<h1>3 of 3 plays halted</h1>'), 'it begins with how they ended')
+  t.ok(page.includes('<h1>3 of 3 plays halted</h1>'), 'the heading states the result')
   t.ok(page.includes('ota-publish rehearse --nodes 20 --effect crash=100x --runs 3<'))
   t.absent(/https?:|src=|@import|<script/.test(page), 'nothing is fetched')
 })
 
-test('cuts, machines that are off, liars and slowness are played by the seed alone', async (t) => {
+test('partitions, downtime, false reports and latency are deterministic', async (t) => {
   const cases = [
     ['--nodes', '8', '--partition', '40%@1h+3h'],
     ['--nodes', '12', '--offline', '25%'],

@@ -1,10 +1,9 @@
-// A member of a small fleet that lives and never says how it fares must not keep the next release
-// waiting for ever.
+// A live node that never reports an outcome must not block a small fleet indefinitely.
 import test from 'brittle'
 import { DAY } from '../../lib/base/units.ts'
 import { patient, replay, seedFor, worldOf } from './fleets.ts'
 
-test('a small fleet completes a day after the last word of a silent member', patient, (t) => {
+test('a small fleet completes one day after the last report of a silent node', patient, (t) => {
   const seed = seedFor(1)
   const lie = { sharePpm: 100_000, how: 'silent' } as const
   const { ending, endedMs } = worldOf({ seed, nodes: 8, lie, basePpm: 0 }).run()

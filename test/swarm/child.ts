@@ -11,8 +11,8 @@ import { person, testNowMs } from '../tools/people.ts'
 import type { Told, Order } from './talk.ts'
 
 /**
- * One node of a swarm in a process of its own: real authority on a real disk, real pool, real wire.
- * It tells its parent what it believes and whom it sees, and publishes what it is told to.
+ * One swarm node process with a real authority store, pool and gossip network. It reports its state
+ * and peers to the parent and publishes on command.
  */
 const [folder = '', bootstrap = ''] = process.argv.slice(2)
 const network = actNetwork()
@@ -57,34 +57,34 @@ const wire = new Wire(clock, realDice(), log, {
   }
 })
 
-const said = new Set<string>()
+const reported = new Set<string>()
 
-/** Tells each thing once, as soon as it is so. */
-function look(): void {
+/** Reports the arrival of the release and of the brake, once each. */
+function reportArrivals(): void {
   const state = {
     release: authority.believed.releases.length > 0,
     brake: (pool.brakes(toHex(network.release), clock.wallMs()).live.length ?? 0) > 0
   }
-  for (const [what, isSo] of Object.entries(state)) {
-    if (!isSo || said.has(what)) continue
-    said.add(what)
-    tell({ tag: 'has', what, atMs: Date.now() })
+  for (const [what, arrived] of Object.entries(state)) {
+    if (!arrived || reported.has(what)) continue
+    reported.add(what)
+    send({ tag: 'has', what, atMs: Date.now() })
   }
 }
 
-function tell(told: Told): void {
-  process.send?.(told)
+function send(message: Told): void {
+  process.send?.(message)
 }
 
 authority.onChange(() => {
   follow()
-  look()
+  reportArrivals()
 })
-wire.onChange(look)
-process.on('message', (order: Order) => {
-  if (order === 'look') {
+wire.onChange(reportArrivals)
+process.on('message', (command: Order) => {
+  if (command === 'look') {
     const peers = wire.peers().filter(({ ready }) => ready)
-    tell({
+    send({
       tag: 'seen',
       key: toHex(wire.key),
       peers: peers.map(({ key, outbound }) => ({ key: toHex(key), outbound })),
@@ -93,10 +93,10 @@ process.on('message', (order: Order) => {
       traffic: wire.traffic,
       rejects
     })
-  } else if (order === 'release') void authority.intake(release, 'test')
-  else if (order === 'brake') wire.publish(brakeBy(network, person(1)))
+  } else if (command === 'release') void authority.intake(release, 'test')
+  else if (command === 'brake') wire.publish(brakeBy(network, person(1)))
   else void wire.close().then(() => process.exit(0))
 })
 process.on('disconnect', () => process.exit(1))
 await wire.ready()
-tell({ tag: 'up' })
+send({ tag: 'up' })

@@ -1,3 +1,4 @@
+/** A smaller version of `npm run test:swarm` for the regular suite. */
 import test from 'brittle'
 import { peersInMax, peersOutMax } from '../../lib/base/limits.ts'
 import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
@@ -5,7 +6,7 @@ import { isConnected, range, SwarmOfProcesses } from './swarm.ts'
 const nodes = 32
 
 test(
-  '32 processes find each other, and hear one release and one brake',
+  '32 processes connect and all receive a release and a brake',
   { timeout: 900_000 },
   async (t) => {
     const swarm = await SwarmOfProcesses.start(nodes)
@@ -13,21 +14,21 @@ test(
     const release = range(await swarm.spread('release', 0, 300_000))
     const brake = range(await swarm.spread('brake', nodes - 1, 300_000))
     t.comment(`release: last after ${release[2]} ms; brake: last after ${brake[2]} ms`)
-    const seen = await swarm.look()
-    t.is(seen.length, nodes)
-    t.ok(isConnected(seen), 'one graph')
-    for (const { peers } of seen) {
+    const snapshots = await swarm.look()
+    t.is(snapshots.length, nodes)
+    t.ok(isConnected(snapshots), 'the graph is connected')
+    for (const { peers } of snapshots) {
       const outbound = peers.filter((peer) => peer.outbound).length
-      if (outbound > peersOutMax || peers.length - outbound > peersInMax) t.fail('above the caps')
+      if (outbound > peersOutMax || peers.length - outbound > peersInMax) t.fail('too many peers')
     }
     t.is(
-      seen.reduce((sum, { rejects }) => sum + rejects, 0),
+      snapshots.reduce((sum, { rejects }) => sum + rejects, 0),
       0,
-      'honest nodes find no fault with each other'
+      'no rejects among honest nodes'
     )
     t.ok(
-      seen.every(({ rssBytes }) => rssBytes < 200e6),
-      'no node holds 200 MB'
+      snapshots.every(({ rssBytes }) => rssBytes < 200e6),
+      'each node uses under 200 MB'
     )
   }
 )

@@ -6,10 +6,10 @@ import { join } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Order, Seen, Told } from './talk.ts'
 
-/** Nodes of the DHT that they find each other with: with fewer than four nobody is found. */
+/** Size of the private DHT. Lookups fail with fewer than four nodes. */
 const dhtNodes = 6
 const childFile = fileURLToPath(new URL('./child.js', import.meta.url))
-/** Processes that start at the same time: a machine that starts all at once starts none. */
+/** Processes start in batches to avoid overloading the machine. */
 const startsAtOnce = 8
 
 interface Member {
@@ -18,7 +18,7 @@ interface Member {
   seen: Seen | null
 }
 
-/** Nodes of one network on loopback, each a process. */
+/** A loopback network with one process per node. */
 export class SwarmOfProcesses {
   readonly members: Member[] = []
   readonly #folder: string
@@ -40,16 +40,16 @@ export class SwarmOfProcesses {
     return swarm
   }
 
-  /** Resolves when `holds`, asked at every word of a node; rejects when that takes too long. */
-  async until(what: string, holds: () => boolean, withinMs: number): Promise<void> {
-    if (holds()) return
+  /** Waits for `condition`, rechecking after every node message. Rejects on timeout. */
+  async until(label: string, condition: () => boolean, withinMs: number): Promise<void> {
+    if (condition()) return
     await new Promise<void>((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#changed = () => undefined
-        reject(new Error(`${what}: not within ${withinMs} ms`))
+        reject(new Error(`${label}: not within ${withinMs} ms`))
       }, withinMs)
       this.#changed = () => {
-        if (!holds()) return
+        if (!condition()) return
         clearTimeout(timer)
         this.#changed = () => undefined
         resolve()
@@ -57,26 +57,26 @@ export class SwarmOfProcesses {
     })
   }
 
-  /** What all of them see now. */
+  /** Collects every node's peers and counters. */
   async look(): Promise<readonly Seen[]> {
     for (const member of this.members) {
       member.seen = null
       member.child.send('look' satisfies Order)
     }
-    await this.until('a look', () => this.members.every(({ seen }) => seen !== null), 300_000)
+    await this.until('snapshots', () => this.members.every(({ seen }) => seen !== null), 300_000)
     return this.members.flatMap(({ seen }) => (seen === null ? [] : [seen]))
   }
 
-  /** Tells one node to say something; how long until each has it, in ms, those that do. */
-  async spread(what: 'release' | 'brake', from: number, withinMs: number): Promise<number[]> {
+  /** Publishes from one node and returns each node's delivery time in ms. */
+  async spread(kind: 'release' | 'brake', from: number, withinMs: number): Promise<number[]> {
     const begunMs = Date.now()
-    this.members[from]?.child.send(what satisfies Order)
-    await this.until(what, () => this.members.every(({ has }) => has.has(what)), withinMs)
-    return this.members.map(({ has }) => (has.get(what) ?? Infinity) - begunMs)
+    this.members[from]?.child.send(kind satisfies Order)
+    await this.until(kind, () => this.members.every(({ has }) => has.has(kind)), withinMs)
+    return this.members.map(({ has }) => (has.get(kind) ?? Infinity) - begunMs)
   }
 
   async close(): Promise<void> {
-    const gone = this.members.map(
+    const exits = this.members.map(
       async ({ child }) =>
         await new Promise<void>((resolve) => {
           if (child.exitCode !== null || child.signalCode !== null) return resolve()
@@ -85,7 +85,7 @@ export class SwarmOfProcesses {
           setTimeout(() => child.kill('SIGKILL'), 10_000).unref()
         })
     )
-    await Promise.all(gone)
+    await Promise.all(exits)
     await this.#testnet.destroy()
     await rm(this.#folder, { recursive: true, force: true })
   }
@@ -99,19 +99,19 @@ export class SwarmOfProcesses {
     this.members.push(member)
     await new Promise<void>((resolve, reject) => {
       child.once('exit', (code) => reject(new Error(`node ${number} ended with ${code}`)))
-      child.on('message', (told: Told) => {
-        if (told.tag === 'up') resolve()
-        else if (told.tag === 'has') member.has.set(told.what, told.atMs)
-        else member.seen = told
+      child.on('message', (message: Told) => {
+        if (message.tag === 'up') resolve()
+        else if (message.tag === 'has') member.has.set(message.what, message.atMs)
+        else member.seen = message
         this.#changed()
       })
     })
   }
 }
 
-/** Nodes that can reach each other over connections that both ends list. */
+/** Whether every node is reachable from the first. */
 export function isConnected(seen: readonly Seen[]): boolean {
-  const byKey = new Map(seen.map((one) => [one.key, one]))
+  const byKey = new Map(seen.map((node) => [node.key, node]))
   const [first] = seen
   if (first === undefined) return false
   const reached = new Set([first.key])
@@ -121,7 +121,7 @@ export function isConnected(seen: readonly Seen[]): boolean {
   return reached.size === seen.length
 }
 
-/** Least, middle and most of some numbers. */
+/** Returns the minimum, median and maximum. */
 export function range(values: readonly number[]): readonly [number, number, number] {
   const sorted = values.toSorted((a, b) => a - b)
   const middle = sorted[Math.floor(sorted.length / 2)] ?? 0

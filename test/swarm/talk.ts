@@ -1,9 +1,9 @@
 import type { Traffic } from '../../lib/gossip/traffic.ts'
 
-/** What a node of the swarm is told to do. */
+/** An IPC command from the parent to a swarm node. */
 export type Order = 'look' | 'release' | 'brake' | 'end'
 
-/** What it tells. */
+/** An IPC message from a swarm node to the parent. */
 export type Told =
   | { readonly tag: 'up' }
   | { readonly tag: 'has'; readonly what: string; readonly atMs: number }
