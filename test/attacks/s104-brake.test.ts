@@ -66,7 +66,7 @@ test('S104 the duration of a brake is capped at one day', (t) => {
 test('S104 brakes with the wrong key, release or network have no effect', (t) => {
   const pool = new Pool(believed)
   t.is(pool.offer(brakeBy(4).wire, nowMs).answer, 'ignored', 'the enroller')
-  t.is(pool.offer(brakeBy(77).wire, nowMs).answer, 'ignored', 'a stranger')
+  t.is(pool.offer(brakeBy(77).wire, nowMs).answer, 'ignored', 'an unknown key')
   t.is(pool.offer(brakeBy(1, { release: idOf(3) }).wire, nowMs).answer, 'ignored')
   t.is(pool.offer(forged(brakeBy(1)), nowMs).answer, 'rejected', 'not signed by that key')
   t.is(pool.offer(brakeBy(1, { network: idOf(8) }).wire, nowMs).answer, 'rejected')
@@ -177,7 +177,7 @@ test('S104 a quorum resume ends the brake that it names by id, for good', (t) =>
   t.is(pool.sets()[0]!.count, 1, 'a lifted brake is not advertised')
   t.is(pool.offer(first.wire, nowMs + HOUR).answer, 'duplicate')
   const late = new Pool(resumed)
-  t.is(late.offer(first.wire, nowMs + HOUR).answer, 'ignored', 'heard after its resume')
+  t.is(late.offer(first.wire, nowMs + HOUR).answer, 'ignored', 'received after its resume')
   t.is(late.offer(brakeBy(1, { note: 'other words' }).wire, nowMs + HOUR).answer, 'ignored')
   t.is(late.brakes(hex, nowMs + HOUR).live.length, 0)
 })

@@ -261,7 +261,7 @@ test('S93 rejects trusts that precede or conflict with the checkpoint', async (t
     { type: 1, id: idOfStatement(third), a: 3, b: 0, sigs: 2 },
     { type: 1, id: idOfStatement(second), a: 2, b: 0, sigs: 2 }
   ]
-  t.alike(node.authority.wants(ids), [checkpoint.id], 'it asks for the one it was told of')
+  t.alike(node.authority.wants(ids), [checkpoint.id], 'requests the checkpoint')
   const early = await node.take(forged)
   t.is(early.tag, 'refused')
   await node.take(second)

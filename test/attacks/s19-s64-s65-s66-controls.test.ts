@@ -153,7 +153,7 @@ test('S65 replaying a lifted pause or abort has no effect', async (t) => {
     const lifts = [idOfStatement(refusal)]
     await ctx.take(control({ action: 'resume', resume: 1, lifts }, 2))
     const again = await ctx.take(refusal)
-    t.is(again?.tag, 'known', 'the same bytes, from another carrier')
+    t.is(again?.tag, 'known', 'replayed by another peer')
     await ctx.take(control({ action: 'resume', resume: 1, lifts: [] }, 3))
     await ctx.run(4 * HOUR)
     t.is(ctx.node.runs(), nameOf(second))

@@ -266,7 +266,7 @@ test('S97 only a local failure allows a rollback below the floor', async (t) => 
   t.is(ctx.node.runs(), nameOf(fix), 'an abort undoes no floor')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'), 'an alarm is raised')
   await undo(ctx, fix)
-  t.is(ctx.node.runs(), nameOf(fix), 'nor does the machine, if it is told to')
+  t.is(ctx.node.runs(), nameOf(fix), 'an explicit undo is refused too')
   t.ok(alarmsOf(ctx).includes('NOTHING_PERMITTED'))
 
   const crashing = await startNode(t, oldest)

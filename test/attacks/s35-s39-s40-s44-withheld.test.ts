@@ -139,7 +139,7 @@ test('S40 S44 an unknown beacon digest triggers requests to all peers', async (t
 
   await actNode(t, network, { knows: [...knows, network.statements.pause], peers })
   await until('the pause', () => paused(node, network))
-  t.is(node.pool.claim(testNowMs), null, 'what was claimed is here')
+  t.is(node.pool.claim(testNowMs), null, 'the claim is resolved')
   node.wire.search(false)
   t.is(node.wire.rung, 0)
   t.ok(node.events.some(({ event }) => event === 'search-over'))
@@ -155,9 +155,9 @@ test('S40 one beacon of three is no majority, and a past digest is ignored', asy
   const unknown = { ...behind, digest: idOf(99) }
   node.wire.publish(beaconBy(network, 6, unknown))
   t.is(node.pool.claim(testNowMs)?.majority, false)
-  await asked('asked for, all the same')
+  await asked('the request')
   node.wire.publish(beaconBy(network, 7, unknown))
-  t.is(node.pool.claim(testNowMs)?.majority, true, 'now two of three say so')
+  t.is(node.pool.claim(testNowMs)?.majority, true, 'two of three beacons')
 })
 
 test('S39 a withheld trust announced by a beacon is detected and fetched', async (t) => {

@@ -81,7 +81,7 @@ test('S36 signatures from several peers are merged and admitted once', async (t)
   }
 })
 
-test('S41 order is the pair of epoch and seq, whatever the label says', (t) => {
+test('S41 releases are ordered by epoch and seq, not by label', (t) => {
   const one = (epoch: number, seq: number): Release => makeRelease(network.id, { epoch, seq })
   t.ok(compareOrder(one(2, 1), one(1, 2 ** 32 - 1)) > 0)
   t.ok(compareOrder(one(1, 2), one(1, 3)) < 0)
@@ -117,7 +117,7 @@ test('S42 two releases with the same number conflict until a higher one arrives'
   t.is(equalNumbers(node.authority.believed, newest).length, 0)
 })
 
-test('S65 what a resume has lifted stays lifted, however often it is replayed', async (t) => {
+test('S65 lifted controls stay lifted when replayed', async (t) => {
   const pause = control({ action: 'pause' })
   const abort = control({ action: 'abort', reason: 'crashes' })
   const resume = control({

@@ -101,7 +101,7 @@ test('S37 the wait restarts when beacon keys rotate', (t) => {
   t.is(pool.freshness(laterMs + DAY).state, 'fresh')
 })
 
-test('S37 where two beacons must be heard, the second newest sets the age', (t) => {
+test('S37 with a threshold of two, the second newest beacon sets the age', (t) => {
   const two = foundNetwork({ roles: { beacon: { ...beacons, threshold: 2 } } })
   const own = believing(two)
   const pool = new Pool(own)

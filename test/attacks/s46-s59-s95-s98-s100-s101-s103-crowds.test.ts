@@ -83,7 +83,7 @@ test('S46 without verdicts a release completes a week after its minimum duration
   t.alike(takenAt(oldMs - 1), first)
   t.alike(takenAt(oldMs), second)
   world.control(second, { action: 'abort' })
-  t.alike(takenAt(oldMs + DAY), first, 'a refusal stands above its age')
+  t.alike(takenAt(oldMs + DAY), first, 'an abort overrides age')
 })
 
 const anchors = [makeAnchor(5), makeAnchor(6)]
@@ -241,7 +241,7 @@ test('S101 an absent drawer blocks only releases that name that drawer', async (
   if (verdict.tag === 'pending') t.alike([verdict.have, verdict.need], [1, 2])
   t.is(node.authority.believed.releases.length, 0)
   const next = drawnRelease(8, { seq: 2, drawers: [keyOf(5)] })
-  t.is(told(await node.take(signed(withValues(next, 8, [5]), [1, 2]))), 'admitted', 'without her')
+  t.is(told(await node.take(signed(withValues(next, 8, [5]), [1, 2]))), 'admitted', 'without that drawer')
 })
 
 test('S101 the order decides which of two keeps a draw number, also across channels', async (t) => {
@@ -310,5 +310,5 @@ test('S103 rejects an out-of-range slot, expired invite or wrong enroller', asyn
   t.is(read({ notAfterMs: issuedMs }, { issuedMs }), 'seat')
   t.is(read({ notAfterMs: issuedMs - 1 }, { issuedMs }), 'NOT_CANONICAL', 'the invite had ended')
   t.is(read({}, { issuedMs: testNowMs + 6 * 60_000 }), 'CLOCK_SKEW', 'dated ahead of the clock')
-  t.is(read({ enrol: keyOf(5) }, {}), 'NOT_ELIGIBLE', 'by a key that enrols nobody')
+  t.is(read({ enrol: keyOf(5) }, {}), 'NOT_ELIGIBLE', 'not an enrol key')
 })

@@ -139,7 +139,7 @@ test(
   }
 )
 
-test('S52 a failed build, other tools, no git and no jail run nothing', slow, async (t) => {
+test('S52 a failed step, wrong toolchain or missing git or sandbox fails the build', slow, async (t) => {
   const folder = await t.tmp()
   const failing = await createSignedSource(join(folder, 'a'), {
     ...sourceFiles,

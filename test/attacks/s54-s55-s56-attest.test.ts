@@ -82,7 +82,7 @@ test('S55 only a resume that names a dispute ends it', (t) => {
   t.is(read(pool).conflicts.length, 1, 'a new dispute is a new one')
 })
 
-test('S55 a dispute heard late stands, and a replay of a lifted one does not', (t) => {
+test('S55 a late dispute counts, but a replay of a lifted one does not', (t) => {
   const pool = new Pool(believed)
   const first = disputeBy(17, { seq: 1 })
   const second = disputeBy(17, { seq: 2 })
@@ -114,7 +114,7 @@ test('S55 one number for two trees stays a conflict, in either order', (t) => {
     t.alike(read(pool).builders, [])
     t.is(pool.sets()[0]!.count, 2, 'both are the proof')
     pool.setContext({ believed: taking(believed, resuming([read(pool).conflicts[0]!.id])) })
-    t.alike(read(pool).builders, [], 'it still says both')
+    t.alike(read(pool).builders, [], 'the builder remains excluded')
   }
 })
 

@@ -142,7 +142,7 @@ test('S77: nothing waits for a report', (t) => {
     t.is(world.pointer?.phase, 'committed')
     const at = world.done.findLastIndex((command) => command.tag === 'report')
     const written = world.done.findLastIndex((command) => command.tag === 'flip')
-    t.ok(written < at, 'it is committed before anybody hears of it')
+    t.ok(written < at, 'commits before reporting')
     t.is(world.state.op, null, 'and no answer is asked for')
   }
 })
@@ -168,7 +168,7 @@ test('S78: repeated announcements of a quarantined release write nothing', (t) =
     t.is(
       isQuarantined(world.state, releaseB),
       why !== 'fleet',
-      'a resume lifts what the fleet said'
+      'a resume lifts only a fleet quarantine'
     )
     world.tell({ tag: 'completed', release: releaseB })
     t.is(isQuarantined(world.state, releaseB), why === 'host', 'completion gives one more try')

@@ -138,7 +138,7 @@ test('S82: dates too soon, too late to be moved, or beyond the trust', async (t)
     draftCancel(authority.believed, 'mesh-2', { nowMs, signed: 0, late: isLate })
   t.is(await codeOf(cancel(late, false)), 'ERA_TOO_SOON')
   t.is(await codeOf(cancel(late, true)), 'accepted')
-  t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'what has begun is not called off')
+  t.is(await codeOf(cancel(atMs, true)), 'ERA_TOO_SOON', 'an active era cannot be cancelled')
 
   // Nodes ignore a date that is too soon even if a quorum signs it.
   const signedTooSoon = await plansOf(announced, eraStatement({ ...date, seq: 2, at: testNowMs + DAY }))
@@ -238,7 +238,7 @@ test('S83: a date left to the fleet: locked in, postponed or given up', async (t
 
     const ready = step(plans, { nowMs: before, backing: { ready: true, backedPpm: 0, nodes: 100 } })
     t.is(phaseOf(ready), 'signalling', 'one node alone locks nothing in')
-    t.ok(ready.memory.eras[0]?.backs, 'it says so to the others')
+    t.ok(ready.memory.eras[0]?.backs, 'it signals support')
     const backing = { ready: false, backedPpm: PPM / 2 + 1, nodes: 100 }
     const locked = step(plans, { memory: ready.memory, nowMs: before, backing })
     t.is(phaseOf(locked), 'locked-in')

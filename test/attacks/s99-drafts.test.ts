@@ -57,7 +57,7 @@ test('S99 storage stays bounded under 100,000 invalid or partial drafts', async 
   ])
   t.comment([...outcomes].map(([outcome, count]) => `${outcome}: ${count}`).join(', '))
   t.is(outcomes.get('refused BAD_SIGNATURE'), 10_000)
-  t.ok((outcomes.get('refused THRESHOLD_NOT_MET') ?? 0) >= 88_000, 'strangers leave nothing')
+  t.ok((outcomes.get('refused THRESHOLD_NOT_MET') ?? 0) >= 88_000, 'unknown signers are refused')
   t.ok(peak <= before.held.size + 3 * 16, `${peak} held at most, 16 of each signer`)
   t.is(believed.releases.length, 0)
   t.is(node.authority.list().length, 1)
@@ -75,7 +75,7 @@ test('S99 partially signed statements are stored separately and not advertised',
   t.is(pending.length, 16)
   for (const file of pending) {
     const bytes = (await node.disk.read(file))!
-    t.is(toHex(bytes).split(toHex(keyOf(66))).length, 1, 'entries of strangers are stripped')
+    t.is(toHex(bytes).split(toHex(keyOf(66))).length, 1, 'unknown signatures are stripped')
   }
   t.is(node.authority.list().length, 1)
 })

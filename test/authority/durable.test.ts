@@ -23,10 +23,10 @@ import {
 } from '../tools/people.ts'
 
 // One signature is a quorum here.
-const alone = { members: [1, 2, 3], threshold: 1 }
-const network = foundNetwork({ roles: { root: alone, release: alone } })
+const singleSigner = { members: [1, 2, 3], threshold: 1 }
+const network = foundNetwork({ roles: { root: singleSigner, release: singleSigner } })
 const { id } = network
-const roles = { root: alone, release: alone }
+const roles = { root: singleSigner, release: singleSigner }
 const release = (seq: number, epoch = 1) =>
   signRelease(id, makeRelease(id, { seq, epoch, head: headUnder(1, id, testNowMs + seq) }), [1])
 const raised = signTrust(id, makeTrust({ version: 2, epoch: 2, roles }), [1])
@@ -47,8 +47,8 @@ async function untilCut(node: TestNode, cut: number): Promise<Height | null> {
   node.disk.beforeWrite = () => {
     if (node.disk.journal.length >= cut) throw new OtaError('INTERNAL', 'power cut')
   }
-  for (const one of history) {
-    const ended = await node.take(one).then(
+  for (const item of history) {
+    const ended = await node.take(item).then(
       () => false,
       () => true
     )
@@ -72,7 +72,7 @@ test('a power cut at any write loses no height, statement or abort', async (t) =
     const height = restarted.authority.height('stable')
     const isLower = observed !== null && (height === null || compareOrder(height, observed) < 0)
     if (isLower) t.fail(`cut ${cut}: heard ${JSON.stringify(observed)}`)
-    const held = [...node.authority.believed.held].filter(([, one]) => one.settled)
+    const held = [...node.authority.believed.held].filter(([, item]) => item.settled)
     const lost = held.filter(([hex]) => !restarted.authority.believed.held.has(hex))
     if (lost.length > 0) t.fail(`cut ${cut}: ${lost.length} statements are gone`)
     if (fork.length > 0) t.fail('no fork here')
@@ -115,7 +115,7 @@ test('eviction removes files and survives a restart', async (t) => {
   const node = await nodeOf(network)
   const all = Array.from({ length: authoritySetMax + 40 }, (_, index) => release(index + 10))
   await node.take(abort)
-  await Promise.all(all.map((one) => node.authority.intake(wire(one), 'feed')))
+  await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
   const { believed } = node.authority
   t.is(believed.held.size, authoritySetMax)
   const files = node.disk.files().filter((path) => path.includes('/trusted/'))
@@ -137,7 +137,7 @@ test('protected statements are never evicted', async (t) => {
   await node.take(release(2))
   node.authority.protect(() => [idOfStatement(release(2))])
   const all = Array.from({ length: authoritySetMax + 10 }, (_, index) => release(index + 10))
-  await Promise.all(all.map((one) => node.authority.intake(wire(one), 'feed')))
+  await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
   t.ok(node.authority.believed.held.has(toHex(idOfStatement(release(2)))))
 })
 
@@ -153,11 +153,11 @@ test('S40 the last 64 digests are persisted before listeners run', async (t) => 
   })
   for (let seq = 1; seq <= 80; seq++) await node.take(release(seq))
   t.is(early, 0)
-  t.is(digests.filter((one) => node.authority.hadDigest(one)).length, 64)
-  t.ok(digests.slice(-64).every((one) => node.authority.hadDigest(one)))
+  t.is(digests.filter((item) => node.authority.hadDigest(item)).length, 64)
+  t.ok(digests.slice(-64).every((item) => node.authority.hadDigest(item)))
   t.absent(node.authority.hadDigest(new Uint8Array(32)))
   const restarted = await node.restart()
-  t.is(digests.filter((one) => restarted.authority.hadDigest(one)).length, 64, 'after a restart')
+  t.is(digests.filter((item) => restarted.authority.hadDigest(item)).length, 64, 'after a restart')
   const disk = node.disk.fork()
   await disk.writeDurable('home/statements/digests', Uint8Array.of(1, 2, 3))
   const damaged = await bareNode(network, { disk })

@@ -36,13 +36,13 @@ async function pull(from: TestNode, to: TestNode): Promise<number> {
   const list = from.authority.list(version).slice(0, authIdsMax)
   const requested = new Set<string>()
   for (;;) {
-    const wanted = to.authority.wants(list).filter((one) => !requested.has(toHex(one)))
+    const wanted = to.authority.wants(list).filter((item) => !requested.has(toHex(item)))
     const asked = wanted.slice(0, authWantMax)
     if (asked.length === 0) return requested.size
     await Promise.all(
-      asked.map(async (one) => {
-        requested.add(toHex(one))
-        const bytes = from.authority.read(one)
+      asked.map(async (item) => {
+        requested.add(toHex(item))
+        const bytes = from.authority.read(item)
         if (bytes !== null) await to.authority.intake(bytes, 'peer')
       })
     )
@@ -135,7 +135,7 @@ test(
       return signTrust(id, trust, [version, version + 1])
     })
     const source = await nodeOf(network)
-    await Promise.all(chain.map((one) => source.authority.intake(wire(one), 'feed')))
+    await Promise.all(chain.map((item) => source.authority.intake(wire(item), 'feed')))
     t.is(source.authority.believed.trust?.body.version, 401)
     let node = await nodeOf(network)
     const versions: number[] = []
@@ -150,8 +150,8 @@ test(
       if (version === 401) break
     }
     t.is(versions.at(-1), 401)
-    const ids = chain.map((one, index) => {
-      return { type: 1, id: idOfStatement(one), a: index + 2, b: 0, sigs: 2 }
+    const ids = chain.map((item, index) => {
+      return { type: 1, id: idOfStatement(item), a: index + 2, b: 0, sigs: 2 }
     })
     const fresh = await nodeOf(network)
     const wanted = fresh.authority.wants(ids)
@@ -170,10 +170,10 @@ test('a flood of revocations does not hide a pause', async (t) => {
     signRevoke(id, makeRevoke(id, invite.invite, { slots: some }))
   )
   await source.take(release, pause, ...revokes)
-  const list = source.authority.list(1).map((one) => toHex(one.id))
+  const list = source.authority.list(1).map((item) => toHex(item.id))
   t.ok(list.length > authIdsMax, `${list.length} statements`)
   const first = pageOf(list, 0)
-  t.ok([release, pause].every((one) => first.slice(0, 4).includes(toHex(idOfStatement(one)))))
+  t.ok([release, pause].every((item) => first.slice(0, 4).includes(toHex(idOfStatement(item)))))
   const listed = new Set([0, 1, 2].flatMap((turn) => pageOf(list, turn)))
   t.is(listed.size, list.length, 'and three frames tell of all')
 })

@@ -122,7 +122,7 @@ test('a damaged file is set aside and asked of peers again', async (t) => {
   t.ok(restarted.events.some(({ event }) => event === 'authority.damaged'))
   t.ok(disk.files().includes(`home/statements/damaged/${toName(releaseId)}`))
   t.alike(restarted.authority.wants(node.authority.list()), [releaseId])
-  t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 1 }, 'what was seen stays seen')
+  t.alike(restarted.authority.height('stable'), { epoch: 1, seq: 1 }, 'the height is kept')
   t.is(told(await restarted.take(signed(bare, [1, 2]))), 'admitted')
 })
 
@@ -138,7 +138,7 @@ test('a lost trust is requested by id, without falling back to an older one', as
   t.is(told(await restarted.take(signed(bare, [1, 2]))), 'refused TRUST_GAP')
   await restarted.take(second)
   t.is(restarted.authority.believed.trust?.body.version, 2)
-  t.is(restarted.authority.believed.releases.length, 1, 'what came before it was waiting')
+  t.is(restarted.authority.believed.releases.length, 1, 'the deferred release is admitted')
 })
 
 test('requests missing statements and additional signatures', async (t) => {
@@ -174,7 +174,7 @@ test('a refused statement is reconsidered under the next trust', async (t) => {
   t.alike(node.authority.wants([id]), [releaseId])
   t.is(told(await node.take(early)), 'refused THRESHOLD_NOT_MET')
   t.alike(node.authority.wants([id]), [])
-  t.alike(node.authority.wants([{ ...id, sigs: 3 }]), [releaseId], 'somebody has more')
+  t.alike(node.authority.wants([{ ...id, sigs: 3 }]), [releaseId], 'a peer has more signatures')
   await node.take(signTrust(network.id, makeTrust({ version: 2, roles }), [1, 2]))
   t.is(node.authority.believed.releases.length, 1)
 })
@@ -187,7 +187,7 @@ test('only input that no honest peer could send is a peer fault', async (t) => {
   t.ok(await intake(Uint8Array.of(1, 2, 3)))
   t.ok(await intake(wire(other.first)))
   t.ok(await intake(wire(signRelease(other.id, makeRelease(other.id)))))
-  t.absent(await intake(wire(signed(bare, [66]))), 'strangers here may be signers there')
+  t.absent(await intake(wire(signed(bare, [66]))), 'the peer may have a newer trust')
   t.absent(await intake(wire(signed(bare, [1]))))
   t.absent(await intake(wire(signed(bare, [1, 2]))))
   t.absent(await intake(wire(signed(bare, [1, 2]))), 'known')

@@ -61,7 +61,7 @@ test('S17 a fork raises one alarm, and both branches are stored and advertised',
   t.is(told(await node.take(right)), 'kept TRUST_FORK')
   t.is(alarms(node), 1)
   await node.take(right, left)
-  t.is(alarms(node), 1, 'said once')
+  t.is(alarms(node), 1, 'raised once')
   t.is(node.authority.believed.fork.length, 2)
   t.ok(equal(node.authority.believed.trust!.id, idOfStatement(left)), 'the adopted one stays')
   t.ok(offers(node, left, right))
@@ -93,7 +93,7 @@ test('S17 a fork that comes late, after releases and a restart, is a fork as wel
   t.is(told(await node.take(right)), 'kept TRUST_FORK')
   t.is(alarms(node), 1)
   t.is(node.authority.believed.fork.length, 2)
-  t.is(node.authority.believed.releases.length, 1, 'what is believed stays, nothing is installed')
+  t.is(node.authority.believed.releases.length, 1, 'admitted releases are kept')
 })
 
 test('S17 a later trust signed by both branches heals it, restarted or not', async (t) => {
@@ -124,7 +124,7 @@ test('S17 a trust of one branch alone heals nothing for those on the other', asy
   const onRight = await nodeOf(network)
   await onRight.take(right, left, leftOnly)
   t.ok(equal(onRight.authority.believed.trust!.id, idOfStatement(right)))
-  t.ok(onRight.authority.believed.fork.length > 0, 'the fork stands')
+  t.ok(onRight.authority.believed.fork.length > 0, 'still forked')
   t.is(told(await onRight.take(healing)), 'admitted')
   t.is(onRight.authority.believed.fork.length, 0)
 })

@@ -30,7 +30,7 @@ test('concurrent statements are evaluated in order as one batch', async (t) => {
   let notifications = 0
   node.authority.onChange(() => notifications++)
   const all = [releases[2]!, network.first, releases[0]!, second, releases[1]!]
-  const verdicts = await Promise.all(all.map((one) => node.authority.intake(wire(one), 'feed')))
+  const verdicts = await Promise.all(all.map((item) => node.authority.intake(wire(item), 'feed')))
   t.alike(verdicts.map(told), [
     'refused TRUST_GAP',
     'admitted',
@@ -39,7 +39,7 @@ test('concurrent statements are evaluated in order as one batch', async (t) => {
     'admitted'
   ])
   t.is(notifications, 1, 'listeners are notified once')
-  t.is(node.authority.believed.releases.length, 3, 'what came early was waiting')
+  t.is(node.authority.believed.releases.length, 3, 'early releases were deferred')
   const admitted = node.events.filter(({ event }) => event === 'authority.admitted')
   t.is(admitted.length, 5, 'one event for each')
   t.ok(admitted.every(({ facts }) => facts['from'] === 'feed'))
@@ -53,19 +53,19 @@ test('a disk error fails the whole batch', async (t) => {
   node.disk.beforeWrite = () => {
     if (++writes === 3) throw new OtaError('NO_SPACE', 'the disk is full')
   }
-  const tries = await Promise.allSettled(all.map((one) => node.authority.intake(wire(one), 'test')))
-  t.ok(tries.every((one) => one.status === 'rejected' && isOtaError(one.reason, 'NO_SPACE')))
+  const tries = await Promise.allSettled(all.map((item) => node.authority.intake(wire(item), 'test')))
+  t.ok(tries.every((item) => item.status === 'rejected' && isOtaError(item.reason, 'NO_SPACE')))
   t.is(node.authority.believed, before)
-  const ids = all.map((one, index) => ({
+  const ids = all.map((item, index) => ({
     type: index === 0 ? 1 : 2,
-    id: idOfStatement(one),
+    id: idOfStatement(item),
     a: 2,
     b: 0,
     sigs: 2
   }))
   t.is(node.authority.wants(ids).length, all.length, 'all of it is asked for again')
   node.disk.beforeWrite = () => {}
-  for (const one of all) t.is(told(await node.authority.intake(wire(one), 'test')), 'admitted')
+  for (const item of all) t.is(told(await node.authority.intake(wire(item), 'test')), 'admitted')
 })
 
 test('a malformed statement does not affect the rest of its batch', async (t) => {
@@ -83,7 +83,7 @@ test('S99 draft trusts are limited to sixteen per key', async (t) => {
   const drafts = Array.from({ length: 60 }, (_, index) =>
     signTrust(network.id, makeTrust({ version: 2 + index, feeds: [idOf(index)] }), [1])
   )
-  await Promise.all(drafts.map((one) => node.authority.intake(wire(one), 'test')))
+  await Promise.all(drafts.map((item) => node.authority.intake(wire(item), 'test')))
   t.is(node.authority.believed.held.size, 1 + pendingPerKeyMax)
   await node.take(second)
   t.is(node.authority.believed.trust?.body.version, 2)

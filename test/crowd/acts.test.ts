@@ -193,7 +193,7 @@ test('forged records are rejected on offer and on restore', (t) => {
   })
   const torn = { wire: brakes[0]!.wire.subarray(0, 99), receivedMs: nowMs }
   pool.restore([...kept, torn, { wire: new Uint8Array(0), receivedMs: nowMs }], nowMs)
-  t.alike(wiresOf(pool), [], 'a damaged file says nothing')
+  t.alike(wiresOf(pool), [], 'damaged records are dropped')
 })
 
 test('the start of the wait for beacons is persisted', (t) => {

@@ -34,12 +34,12 @@ const releases = (['stable', 'stable', 'beta'] as const).map((channel, number) =
     makeRelease(network.id, { head, policy, channel, seq: number + 1 })
   )
 })
-const [older, newer, foreign] = releases.map(idOfStatement) as [Bytes, Bytes, Bytes]
+const [older, newer, otherChannel] = releases.map(idOfStatement) as [Bytes, Bytes, Bytes]
 
 function believed(): Believed {
   let all = believeNothing(network.id)
-  for (const one of [network.first, ...releases]) {
-    const verdict = admit(all, one, nowMs)
+  for (const statement of [network.first, ...releases]) {
+    const verdict = admit(all, statement, nowMs)
     if (verdict.tag === 'admitted') all = verdict.believed
   }
   return all
@@ -72,13 +72,13 @@ const options = { verify: () => true, seatOf: () => seat, channel: 'stable', byt
 test('S114 a full pool evicts finished rollouts and keeps the active one', (t) => {
   const pool = new Pool(believed(), options)
   const [gone = 0] = flood(pool, older, 2_000)
-  t.ok(flood(pool, foreign, 2_000).length > 800)
+  t.ok(flood(pool, otherChannel, 2_000).length > 800)
   const live = flood(pool, newer, 2_000).length
   t.is(enrolled(pool, newer), live, 'nothing is lost of the rollout that goes on')
   t.is(enrolled(pool, older), 0, 'the one before it is over')
   t.is(pool.add(report(older, gone, 0), nowMs).answer, 'ignored', 'and does not come back')
   flood(pool, newer, 9_000)
-  t.is(enrolled(pool, foreign), 0, 'other channels are evicted next')
+  t.is(enrolled(pool, otherChannel), 0, 'other channels are evicted next')
   const full = enrolled(pool, newer)
   t.ok(full >= live && full < 2_600, `${full} are held, and no more are taken in`)
   t.is(flood(pool, newer, 9_000).length, 0)

@@ -39,8 +39,8 @@ function believing(policy: Policy): { believed: Believed; release: Bytes } {
   const head = headUnder(1, network.id, testNowMs)
   const statement = signRelease(network.id, makeRelease(network.id, { head, policy }))
   let believed = believeNothing(network.id)
-  for (const one of [network.first, statement]) {
-    const verdict = admit(believed, one, nowMs)
+  for (const item of [network.first, statement]) {
+    const verdict = admit(believed, item, nowMs)
     if (verdict.tag === 'admitted') believed = verdict.believed
   }
   return { believed, release: idOfStatement(statement) }
@@ -131,13 +131,13 @@ test('the aggregate is independent of order, repetition and merging', (t) => {
           makeReport({ key: keys[node]!, ...setup, tsS: Math.floor(nowMs / 1_000) - late })
         )
       const straight = open()
-      for (const one of all) straight.add(one, nowMs)
+      for (const item of all) straight.add(item, nowMs)
       const shuffled = open()
-      for (const one of [...shuffle(all, seed), ...all.slice(0, 5)]) shuffled.add(one, nowMs)
+      for (const item of [...shuffle(all, seed), ...all.slice(0, 5)]) shuffled.add(item, nowMs)
       const left = open()
       const right = open()
-      all.forEach((one, i) => (i % 2 === 0 ? left : right).add(one, nowMs))
-      const ids = new Map(all.map((one) => [toHex(one.wire), one]))
+      all.forEach((item, i) => (i % 2 === 0 ? left : right).add(item, nowMs))
+      const ids = new Map(all.map((item) => [toHex(item.wire), item]))
       for (const view of right.sets()) {
         for (const { wire } of view.members) left.add(ids.get(toHex(wire))!, nowMs)
       }
@@ -160,16 +160,16 @@ test('an equivocating node is excluded, and the proof is forwarded', (t) => {
   t.alike([before.failed, before.n], [treated.length, treated.length])
   const [liar] = treated
   const other = makeReport({ key: liar!, stage: 1, checkpoint: 0, fails: true, mask: 1 })
-  t.is(pool.add(other, nowMs).answer, 'accepted', 'the second statement is news: it is the proof')
+  t.is(pool.add(other, nowMs).answer, 'accepted', 'the conflict is accepted as proof')
   const after = pool.fold(hex)
   t.alike([after.failed, after.n], [treated.length - 1, treated.length - 1])
   const held = pool.sets().flatMap(({ members }) => members)
-  t.is(held.length, treated.length + 1, 'both statements are told to others')
+  t.is(held.length, treated.length + 1, 'both reports are advertised')
   t.is(pool.add(other, nowMs).answer, 'duplicate')
 })
 
 test('an ok above a failure is a contradiction, in either order of arrival', (t) => {
-  const key = keys.find((one) => armIn(one, 1) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'treated')!
   const fail = makeReport({ key, stage: 1, checkpoint: 0, fails: true })
   const ok = makeReport({ key, stage: 1, checkpoint: 2 })
   for (const order of [
@@ -177,7 +177,7 @@ test('an ok above a failure is a contradiction, in either order of arrival', (t)
     [ok, fail]
   ]) {
     const pool = open()
-    for (const one of order) pool.add(one, nowMs)
+    for (const item of order) pool.add(item, nowMs)
     t.is(pool.fold(hex).n, 0)
     t.is(pool.sets().flatMap(({ members }) => members).length, 2)
   }
@@ -185,7 +185,7 @@ test('an ok above a failure is a contradiction, in either order of arrival', (t)
 
 test('equivocation in one stage excludes the node from other stages', (t) => {
   const pool = open()
-  const key = keys.find((one) => armIn(one, 1) === 'control' && armIn(one, 2) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'control' && armIn(item, 2) === 'treated')!
   pool.add(makeReport({ key, stage: 2, checkpoint: 0, fails: true }), nowMs)
   t.is(pool.fold(hex).n, 1)
   pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs)
@@ -208,18 +208,18 @@ test('a set keeps the k smallest ranks and ignores the rest before verifying', (
     })
     return sealEvidence(bare, alloc(64))
   })
-  const answers = records.map((one) => pool.add(one, nowMs).answer)
+  const answers = records.map((item) => pool.add(item, nowMs).answer)
   t.ok(answers.includes('ignored'))
   const fold = pool.fold(toHex(setup.release))
   t.ok(fold.controlsEnrolled <= 50, 'the k that were signed, and as many called up')
   t.is(verified, answers.filter((answer) => answer === 'accepted').length)
   const [view] = pool.sets()
-  t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set says where it ends')
+  t.unlike(toHex(view!.kthRank), 'ffffffffffffffff', 'a full set advertises its last rank')
 })
 
 test('rejects malformed or unsigned reports and ignores unknown releases', (t) => {
   const pool = new Pool(believed, { seatOf: () => seat })
-  const key = keys.find((one) => armIn(one, 1) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'treated')!
   const unsigned = makeReport({ key, stage: 1, checkpoint: -1 })
   t.is(pool.offer(unsigned.wire, nowMs).answer, 'rejected', 'a signature of zeros')
   t.is(pool.offer(unsigned.wire.slice(0, 50), nowMs).answer, 'rejected', 'cut off')
@@ -258,7 +258,7 @@ test('S60 only keys with a slot report; a report before its membership waits for
   t.is(pool.offer(membership.wire, nowMs).answer, 'accepted')
   t.is(pool.fold(toHex(setup.release)).n, 1)
   const twin = makeMembership({ network: network.id, slot: 3, node: 2 })
-  t.is(pool.offer(twin.wire, nowMs).answer, 'accepted', 'the clash is news: it is the proof')
+  t.is(pool.offer(twin.wire, nowMs).answer, 'accepted', 'the clash is accepted as proof')
   t.is(pool.fold(toHex(setup.release)).n, 0, 'two keys in one slot are absent')
   t.is(pool.doubledSlots(), 1)
 })
@@ -299,7 +299,7 @@ test('hiding failed controls changes the statistic and lowers coverage', (t) => 
   const honest = judge(both.fold(hex), rollout).crashLg
   const hidden = judge(planted.fold(hex), rollout).crashLg
   t.ok(hidden > honest, 'the exclusion shows in the bits')
-  t.ok(honest < 0n, 'and the honest set says nothing against the release')
+  t.ok(honest < 0n, 'the full set shows no regression')
   t.ok(
     planted.fold(hex).controlsEnrolled < both.fold(hex).controlsEnrolled,
     'coverage shows it too'
@@ -314,7 +314,7 @@ const answer = (policy: Policy, issuedMs: number) => {
     seatOf: () => ({ ...seat, issuedMs })
   })
   const small = policy.plan.small
-  const key = keys.find((one) => small || armIn(one, 1) === 'treated')!
+  const key = keys.find((item) => small || armIn(item, 1) === 'treated')!
   const enrol = { arm: 'treated' as const, stratum: 1, dataMask: 0 }
   const draft = {
     subject: setup.release.slice(0, 16),
@@ -348,7 +348,7 @@ function shuffle<T>(list: readonly T[], seed: number): readonly T[] {
 
 test('S91 evidence is kept while a release awaits signatures under a new trust', (t) => {
   const pool = open()
-  const key = keys.find((one) => armIn(one, 1) === 'treated')!
+  const key = keys.find((item) => armIn(item, 1) === 'treated')!
   t.is(pool.add(makeReport({ key, stage: 1, checkpoint: -1 }), nowMs).answer, 'accepted')
   const before = pool.fold(hex)
   // After a rotation the release is stored but not admitted.

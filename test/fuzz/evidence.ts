@@ -109,12 +109,12 @@ function sealed({ draft: fields, pair }: EvidenceSample, signingPair: KeyPair = 
   return sealEvidence(unsigned, sign(unsigned.canonical, signingPair)).wire
 }
 
-const good = corpus.map((one) => sealed(one))
+const good = corpus.map((sample) => sealed(sample))
 
 /** A pool with the three members in it; each run has its own. */
 function poolNow(): Pool {
   const pool = new Pool(scene.believed)
-  for (const one of memberships) pool.offer(one.wire, nowMs)
+  for (const sample of memberships) pool.offer(sample.wire, nowMs)
   return pool
 }
 
@@ -123,7 +123,7 @@ function sanity(): void {
   for (const [i, wire] of good.entries()) {
     const { tag } = corpus[i]!.draft.body
     const { answer } = pool.offer(wire, nowMs)
-    // Votes are collected by no version yet, and verdicts need a voter who was drawn.
+    // Votes and verdicts are not required to be accepted here.
     const isCollected = tag !== 'vote' && tag !== 'verdict'
     demand(!isCollected || answer === 'accepted', `good evidence ${tag} is ${answer}`)
   }
@@ -183,13 +183,13 @@ function mutated(dice: Dice, at: number): Bytes {
 }
 
 /** Mutates fields or dates and re-signs, sometimes with the wrong key. */
-function resealed(dice: Dice, one: EvidenceSample): Bytes {
-  const signingPairs = [one.pair, one.pair, nodePair(1), person(9)]
-  const signers = [one.pair, one.pair, nodePair(nodes[1]!), nodePair(77), person(1)]
+function resealed(dice: Dice, sample: EvidenceSample): Bytes {
+  const signingPairs = [sample.pair, sample.pair, nodePair(1), person(9)]
+  const signers = [sample.pair, sample.pair, nodePair(nodes[1]!), nodePair(77), person(1)]
   const times = [nowS, nowS, nowS + 299, nowS + 301, 0, nowS + 10 * 365 * 86_400, 2 ** 53 - 1]
   const pair = dice.pick(signers)
   const signingPair = dice.chance(1, 3) ? dice.pick(signingPairs) : pair
-  const other = mutateValue(one.draft, dice)
+  const other = mutateValue(sample.draft, dice)
   const bytes = written(() => sealed({ draft: other, pair }, signingPair, dice.pick(times)))
-  return bytes ?? mutateBytes(sealed({ ...one, pair }, signingPair), dice)
+  return bytes ?? mutateBytes(sealed({ ...sample, pair }, signingPair), dice)
 }

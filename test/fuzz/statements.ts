@@ -31,7 +31,7 @@ import {
 /** Fuzzes statement decoding and admission. */
 export const statements: Target = { name: 'statements', weight: 60, sanity, run }
 
-const foreign = foundNetwork({ name: 'elsewhere' })
+const otherNetwork = foundNetwork({ name: 'elsewhere' })
 
 function sanity(): void {
   let believed = believeNothing(network.id)
@@ -106,7 +106,7 @@ const mutators: readonly Mutator[] = [
 function mutateEntries({ statement, signers }: Sample, dice: Dice): Bytes {
   const { entries, canonical } = statement
   const at = dice.below(entries.length)
-  const one = entries[at] ?? signBytes(canonical, 1)
+  const chosen = entries[at] ?? signBytes(canonical, 1)
   const rest = entries.filter((_, i) => i !== at)
   const n = dice.pick(signers)
   const put = (more: readonly Entry[]): Bytes =>
@@ -115,25 +115,25 @@ function mutateEntries({ statement, signers }: Sample, dice: Dice): Bytes {
     case 0:
       return put(entries.slice(0, dice.below(entries.length)))
     case 1:
-      return put([...rest, one, one, one].toReversed())
+      return put([...rest, chosen, chosen, chosen].toReversed())
     case 2:
-      return put([...rest, otherSignature(statement, n === 0 ? 1 : n), one].slice(-entries.length))
+      return put([...rest, otherSignature(statement, n === 0 ? 1 : n), chosen].slice(-entries.length))
     case 3:
-      return put([...rest, { ...one, alg: dice.below(256) }])
+      return put([...rest, { ...chosen, alg: dice.below(256) }])
     case 4:
-      return put([...rest, plusOrder(one)])
+      return put([...rest, plusOrder(chosen)])
     case 5:
-      return put([...rest, { ...one, bytes: mutateBytes(one.bytes, dice) }])
+      return put([...rest, { ...chosen, bytes: mutateBytes(chosen.bytes, dice) }])
     case 6:
       return put([...rest, ...dice.pick(samples).statement.entries])
     case 7:
       return put([...rest, signBytes(canonical, 60 + dice.below(9))])
     case 8:
-      return put(Array.from({ length: 1 + dice.below(200) }, () => one))
+      return put(Array.from({ length: 1 + dice.below(200) }, () => chosen))
     case 9:
       return put(entries.map((entry) => ({ ...entry, bytes: entry.bytes.slice(0, 96) })))
     default:
-      return put(entries.map(() => plusOrder(one)))
+      return put(entries.map(() => plusOrder(chosen)))
   }
 }
 
@@ -176,7 +176,7 @@ function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
 /** Changes the type or network around the same body. */
 function mutateEnvelope({ statement, signers }: Sample, dice: Dice): Bytes {
   const type = dice.chance(1, 2) ? dice.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
-  const nets = [network.id, foreign.id, new Uint8Array(32), statement.network]
+  const nets = [network.id, otherNetwork.id, new Uint8Array(32), statement.network]
   return signedBy(statement, { ...statement, type, network: dice.pick(nets) }, { signers, dice })
 }
 

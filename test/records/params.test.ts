@@ -100,7 +100,7 @@ test('the restart scope is the widest among the changed parameters', (t) => {
   t.is(restartFor(params, []), 'nothing')
   t.is(restartFor(params, ['on', 'rate']), 'nothing')
   t.alike(restartFor(params, ['on', 'share', 'mode']), ['mesh', 'disk'])
-  t.is(restartFor(params, ['on', 'name']), 'all', 'all, unless the schema says less')
+  t.is(restartFor(params, ['on', 'name']), 'all', 'defaults to a full restart')
   t.is(restartFor(params, ['gone']), 'all')
 })
 

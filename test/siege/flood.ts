@@ -124,8 +124,8 @@ function release() {
 
 function believed(): Believed {
   let all = believeNothing(network.id)
-  for (const one of [network.first, release()]) {
-    const verdict = admit(all, one, nowMs)
+  for (const statement of [network.first, release()]) {
+    const verdict = admit(all, statement, nowMs)
     if (verdict.tag === 'admitted') all = verdict.believed
   }
   return all

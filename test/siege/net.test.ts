@@ -81,7 +81,7 @@ test('S37 nodes find each other on a topic full of dead addresses', async (t) =>
   t.ok(named.size >= 20, `${named.size} dead ones are found first`)
   const nodes = [await actNode(t, network, { knows: [...knows, pause], bootstrap })]
   for (let number = 0; number < 3; number++) nodes.push(await actNode(t, network, { bootstrap }))
-  await until('all believe the same', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
+  await until('convergence', () => nodes.every((node) => sameBelief(node, nodes[0]!)))
   t.ok(nodes.every(paused))
 })
 

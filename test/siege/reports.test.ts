@@ -140,7 +140,7 @@ async function deceive(t: TestContext, world: World, release: Bytes): Promise<Ob
 test('S60 S61 reports from keys without a slot are ignored', async (t) => {
   const { world, release } = fleetWith({})
   const reader = await deceive(t, world, release)
-  await until('all lies came', () => reader.pool.ignored >= lies)
+  await until('all false reports', () => reader.pool.ignored >= lies)
   t.is(reader.pool.reporters(toHex(release)).length, 0)
   const decisions = decideOver(world, reader, world.nodes[19]!, 10 * MINUTE)
   t.absent(haltedIn(decisions, release))
@@ -153,7 +153,7 @@ test('S61 in an open network false reports only delay a release by a day', async
   const { world, release } = fleetWith({ open: true })
   const reader = await deceive(t, world, release)
   const reportCount = (): number => reader.pool.reporters(toHex(release)).length
-  await until('all lies came', () => reportCount() === lies)
+  await until('all false reports', () => reportCount() === lies)
   const ready = { ...world.nodes[19]!, staged: release }
   const decisions = decideOver(world, reader, ready, 2 * DAY)
   t.absent(haltedIn(decisions, release))
@@ -183,8 +183,8 @@ test('S63 a node halts only once it has enough of the evidence', async (t) => {
   }
   const reader = await join(t, world, { peers: peers.map(addressOf) })
   const reportCount = (): number => reader.pool.reporters(name).length
-  await until('what failed', () => reportCount() === reports.length - good.length)
-  await until('what is listed', () => reader.wire.coverage(release, 0) < 900_000)
+  await until('failure reports', () => reportCount() === reports.length - good.length)
+  await until('reduced coverage', () => reader.wire.coverage(release, 0) < 900_000)
   const before = decideOver(world, reader, late, HOUR)
   t.absent(haltedIn(before, release))
   for (const { pool } of peers) pool.withheld = new Set()

@@ -41,7 +41,7 @@ function after(...statements: readonly Statement[]): Believed {
   }, believeNothing(network.id))
 }
 
-test('a proof lets anybody check the seed with hashes alone', (t) => {
+test('a draw proof can be verified with hashes alone', (t) => {
   const believed = after(network.first, drawn)
   const known = releaseOf(believed, idOfStatement(bare))!
   const proof = drawProof(believed, known)!
@@ -87,7 +87,7 @@ test('a proof requires drawers and all their values', (t) => {
   }
 })
 
-test('a later trust with other anchors does not change what was drawn', (t) => {
+test('rotating anchors does not change an existing draw', (t) => {
   const before = after(network.first, drawn)
   const other = [makeAnchor(1), makeAnchor(3)]
   const roles = { draw: { members: [1, 3] } }

@@ -38,8 +38,8 @@ import {
 } from '../tools/people.ts'
 
 // One signature is a quorum here: these tests sign thousands of statements.
-const alone = { members: [1, 2, 3], threshold: 1 }
-const network = foundNetwork({ roles: { root: alone, release: alone } })
+const singleSigner = { members: [1, 2, 3], threshold: 1 }
+const network = foundNetwork({ roles: { root: singleSigner, release: singleSigner } })
 const { id } = network
 const start = admitAll(believeNothing(id), [network.first])
 
@@ -63,7 +63,7 @@ interface BatchResult {
 
 function admitBatch(before: Believed, all: readonly Statement[], inUse: readonly Bytes[] = []): BatchResult {
   const admission = new Admission(before, { inUse })
-  const rulings = all.map((one) => admission.take(one, testNowMs))
+  const rulings = all.map((item) => admission.take(item, testNowMs))
   return { believed: admission.believed(), rulings }
 }
 
@@ -78,10 +78,10 @@ function holds({ held }: Believed, statement: Statement): boolean {
 /** The trust state that would result without eviction. */
 function withoutEviction(before: Believed, all: readonly Statement[]): Believed {
   let items = new Map(baseOf(before).items)
-  for (const one of all) {
-    const verdict = admit(start, one, testNowMs)
+  for (const item of all) {
+    const verdict = admit(start, item, testNowMs)
     if (!('believed' in verdict) || verdict.believed === null) continue
-    const hex = toHex(idOfStatement(one))
+    const hex = toHex(idOfStatement(item))
     items = new Map([...items, [hex, verdict.believed.held.get(hex)!]])
   }
   return settle({ ...baseOf(before), items })
@@ -91,7 +91,7 @@ test('evicts the oldest releases without changing the digest', (t) => {
   const all = releases(400)
   const believed = admitAll(start, all)
   t.is(believed.held.size, authoritySetMax)
-  t.ok(all.slice(-releasesKeptMax).every((one) => holds(believed, one)))
+  t.ok(all.slice(-releasesKeptMax).every((item) => holds(believed, item)))
   t.absent(holds(believed, all[0]!))
   t.alike(authorityDigest(believed), authorityDigest(withoutEviction(start, all)))
   const again = admit(believed, all[0]!, testNowMs)
@@ -107,11 +107,11 @@ test('a flood never evicts a pause, abort, floor or trust', (t) => {
   })
   const pause = controlOf(idOfStatement(second!))
   const standing = releaseOf(4, { floor: { tag: 'self' } })
-  const next = signTrust(id, makeTrust({ version: 2, roles: { root: alone, release: alone } }), [1])
+  const next = signTrust(id, makeTrust({ version: 2, roles: { root: singleSigner, release: singleSigner } }), [1])
   const early = [first!, second!, third!, abort, pause, standing, next]
   const before = admitAll(start, early)
   const ids = [first!, second!, third!].map(idOfStatement)
-  const was = ids.map((one) => stops(before, one))
+  const was = ids.map((item) => stops(before, item))
   const target = idOfStatement(releaseOf(10))
   const flood = [
     ...releases(300, 10),
@@ -120,11 +120,11 @@ test('a flood never evicts a pause, abort, floor or trust', (t) => {
     ...Array.from({ length: 200 }, (_, index) => eraOf(index + 1))
   ]
   const { believed } = admitBatch(before, flood)
-  for (const one of [abort, pause, standing, second!, next, network.first]) {
-    t.ok(holds(believed, one))
+  for (const item of [abort, pause, standing, second!, next, network.first]) {
+    t.ok(holds(believed, item))
   }
   t.alike(
-    ids.map((one) => stops(believed, one)),
+    ids.map((item) => stops(believed, item)),
     was,
     'the same refusals, by the same statements'
   )
@@ -160,12 +160,12 @@ test('S65 replaying an evicted, lifted pause has no effect', (t) => {
   const before = admitAll(start, [target, ...pauses, resume])
   const believed = admitAll(before, releases(400, 10))
   t.ok(
-    pauses.every((one) => !holds(believed, one)),
+    pauses.every((item) => !holds(believed, item)),
     'they made place'
   )
   t.ok(
     holds(believed, resume) && holds(believed, target),
-    'what lifted them stays, and its release'
+    'the resume and its release are kept'
   )
   const replayed = admitAll(believed, pauses)
   t.is(refusals(replayed, release).paused.length, 0)
@@ -193,7 +193,7 @@ test('conflicting releases are kept as proof', (t) => {
 })
 
 test('stolen old keys exhaust only the abort quota of their own trust', (t) => {
-  const roles = { root: alone, release: { members: [5, 6], threshold: 1 } }
+  const roles = { root: singleSigner, release: { members: [5, 6], threshold: 1 } }
   const next = signTrust(id, makeTrust({ version: 2, roles }), [1])
   const target = releaseOf(1, { head: headUnder(2, idOfStatement(next)) })
   const genuine = controlOf(idOfStatement(releaseOf(2)), { action: 'abort' })
@@ -243,7 +243,7 @@ test('S17 of a forked trust a few rivals are kept, the rest are refused', (t) =>
   const rivals = Array.from({ length: rivalsMax + 4 }, (_, index) =>
     signTrust(
       id,
-      makeTrust({ version: 2, feeds: [idOf(index)], roles: { root: alone, release: alone } }),
+      makeTrust({ version: 2, feeds: [idOf(index)], roles: { root: singleSigner, release: singleSigner } }),
       [1]
     )
   )

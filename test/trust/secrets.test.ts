@@ -44,7 +44,7 @@ test('a wiped buffer is zeros', (t) => {
   const signature = sign(Uint8Array.of(1), pair)
   wipe(pair.secret)
   t.ok(isZero(pair.secret))
-  t.ok(verify(Uint8Array.of(1), signature, pair.key), 'what it signed stands')
+  t.ok(verify(Uint8Array.of(1), signature, pair.key), 'earlier signatures remain valid')
 })
 
 test('the derived key is wiped after sealing, opening or failing', async (t) => {

@@ -125,12 +125,12 @@ const statements = [
 /** Each statement, both complete and split into single signatures. */
 const deliveries = [
   ...statements,
-  ...statements.flatMap((one) => one.entries.map((entry) => ({ ...one, entries: [entry] })))
+  ...statements.flatMap((item) => item.entries.map((entry) => ({ ...item, entries: [entry] })))
 ]
 const places = [...deliveries.keys()]
 
 function ids(list: readonly { readonly id: Uint8Array }[]): string {
-  return list.map((one) => toHex(one.id).slice(0, 12)).join(' ')
+  return list.map((item) => toHex(item.id).slice(0, 12)).join(' ')
 }
 
 /** Serializes a trust state, ignoring insertion order. */
@@ -138,9 +138,9 @@ function snapshot(believed: Believed): string {
   const { trust, trusts, fork, adopted, releases, controls, eras, revokes, lifted } = believed
   const held = [...believed.held]
     .toSorted(([a], [b]) => (a < b ? -1 : 1))
-    .map(([hex, one]) => {
-      const { signers } = one.any.known
-      return `${hex} ${one.settled} ${signers.length} ${JSON.stringify(one.standing)}`
+    .map(([hex, item]) => {
+      const { signers } = item.any.known
+      return `${hex} ${item.settled} ${signers.length} ${JSON.stringify(item.standing)}`
     })
   return [
     `${trust === null ? '-' : ids([trust])} ${adopted === null ? '-' : ids([adopted])}`,
@@ -225,7 +225,7 @@ test('admission does not mutate earlier states', (t) => {
   admission.take(deliveries[0]!, testNowMs)
   const between = admission.believed()
   const text = snapshot(between)
-  for (const one of deliveries) admission.take(one, testNowMs)
+  for (const item of deliveries) admission.take(item, testNowMs)
   t.is(snapshot(before), was)
   t.is(snapshot(between), text)
   t.ok(equal(between.network, id))
