@@ -129,9 +129,9 @@ function sanity(): void {
   }
 }
 
-async function run(dice: Dice, offered: Offered): Promise<Outcome> {
-  const at = dice.below(corpus.length)
-  const bytes = mutated(dice, at)
+async function run(random: Dice, offered: Offered): Promise<Outcome> {
+  const at = random.below(corpus.length)
+  const bytes = mutated(random, at)
   offered.what = corpus[at]!.draft.body.tag
   offered.bytes = bytes
   const pool = poolNow()
@@ -170,26 +170,26 @@ function authorizedKeys(type: number): readonly Bytes[] {
   return pairs.map(({ key }) => key)
 }
 
-function mutated(dice: Dice, at: number): Bytes {
-  switch (dice.below(6)) {
+function mutated(random: Dice, at: number): Bytes {
+  switch (random.below(6)) {
     case 0:
     case 1:
-      return mutateBytes(good[at]!, dice)
+      return mutateBytes(good[at]!, random)
     case 2:
-      return splice(good[at]!, dice.pick(good), dice)
+      return splice(good[at]!, random.pick(good), random)
     default:
-      return resealed(dice, corpus[at]!)
+      return resealed(random, corpus[at]!)
   }
 }
 
 /** Mutates fields or dates and re-signs, sometimes with the wrong key. */
-function resealed(dice: Dice, sample: EvidenceSample): Bytes {
+function resealed(random: Dice, sample: EvidenceSample): Bytes {
   const signingPairs = [sample.pair, sample.pair, nodePair(1), person(9)]
   const signers = [sample.pair, sample.pair, nodePair(nodes[1]!), nodePair(77), person(1)]
   const times = [nowS, nowS, nowS + 299, nowS + 301, 0, nowS + 10 * 365 * 86_400, 2 ** 53 - 1]
-  const pair = dice.pick(signers)
-  const signingPair = dice.chance(1, 3) ? dice.pick(signingPairs) : pair
-  const other = mutateValue(sample.draft, dice)
-  const bytes = written(() => sealed({ draft: other, pair }, signingPair, dice.pick(times)))
-  return bytes ?? mutateBytes(sealed({ ...sample, pair }, signingPair), dice)
+  const pair = random.pick(signers)
+  const signingPair = random.chance(1, 3) ? random.pick(signingPairs) : pair
+  const other = mutateValue(sample.draft, random)
+  const bytes = written(() => sealed({ draft: other, pair }, signingPair, random.pick(times)))
+  return bytes ?? mutateBytes(sealed({ ...sample, pair }, signingPair), random)
 }

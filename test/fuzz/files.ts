@@ -62,18 +62,18 @@ function sanityOfOta(): void {
   for (const ota of otas) demand(decodeOtaJson(textOf(ota)).name !== '', 'a good ota.json')
 }
 
-async function runOta(dice: Dice, offered: Offered): Promise<Outcome> {
-  const bytes = mutatedJson(otas, dice)
+async function runOta(random: Dice, offered: Offered): Promise<Outcome> {
+  const bytes = mutatedJson(otas, random)
   offered.what = 'ota.json'
   offered.bytes = bytes
   return await attempt(() => decodeOtaJson(bytes), otaViolation)
 }
 
-function mutatedJson(list: readonly unknown[], dice: Dice): Bytes {
-  const value = dice.pick(list)
-  if (dice.chance(1, 3)) return mutateBytes(textOf(value), dice)
-  if (dice.chance(1, 6)) return splice(textOf(value), textOf(dice.pick(list)), dice)
-  return textOf(mutateValue(value, dice, true))
+function mutatedJson(list: readonly unknown[], random: Dice): Bytes {
+  const value = random.pick(list)
+  if (random.chance(1, 3)) return mutateBytes(textOf(value), random)
+  if (random.chance(1, 6)) return splice(textOf(value), textOf(random.pick(list)), random)
+  return textOf(mutateValue(value, random, true))
 }
 
 /** Checks for a valid name, a start command and finite, non-negative numbers. */
@@ -119,11 +119,11 @@ function sanityOfPolicies(): void {
   for (const bytes of policyBytes) checkPolicy(decodePolicy(bytes))
 }
 
-async function runPolicy(dice: Dice, offered: Offered): Promise<Outcome> {
-  if (dice.chance(1, 3)) {
-    const bytes = dice.chance(1, 4)
-      ? splice(dice.pick(policyBytes), dice.pick(policyBytes), dice)
-      : mutateBytes(dice.pick(policyBytes), dice)
+async function runPolicy(random: Dice, offered: Offered): Promise<Outcome> {
+  if (random.chance(1, 3)) {
+    const bytes = random.chance(1, 4)
+      ? splice(random.pick(policyBytes), random.pick(policyBytes), random)
+      : mutateBytes(random.pick(policyBytes), random)
     offered.what = 'policy bytes'
     offered.bytes = bytes
     return await attempt(
@@ -131,7 +131,7 @@ async function runPolicy(dice: Dice, offered: Offered): Promise<Outcome> {
       (policy) => (equal(encodePolicy(policy), bytes) ? null : 'non-canonical encoding')
     )
   }
-  const value = mutateValue(dice.pick(plans), dice, true)
+  const value = mutateValue(random.pick(plans), random, true)
   offered.what = 'a plan file'
   offered.bytes = textOf(value)
   // Policies are signed in binary form, so the encoder's checks apply too.
@@ -206,11 +206,11 @@ async function sanityOfManifests(): Promise<void> {
   demand((await treeMismatch(await unpacked(blocks, artifact))) === null, 'a good tree core')
 }
 
-async function runManifest(dice: Dice, offered: Offered): Promise<Outcome> {
-  if (dice.chance(1, 3)) return await runCore(dice, offered)
-  const bytes = dice.chance(1, 4)
-    ? splice(manifest, otherManifest, dice)
-    : mutateBytes(manifest, dice)
+async function runManifest(random: Dice, offered: Offered): Promise<Outcome> {
+  if (random.chance(1, 3)) return await runCore(random, offered)
+  const bytes = random.chance(1, 4)
+    ? splice(manifest, otherManifest, random)
+    : mutateBytes(manifest, random)
   offered.what = 'a manifest'
   offered.bytes = bytes
   return await attempt(
@@ -220,20 +220,20 @@ async function runManifest(dice: Dice, offered: Offered): Promise<Outcome> {
 }
 
 /** Mutates a block and sometimes the signed sizes. Unpacking must never yield a different tree. */
-async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
   const { blocks, artifact } = await coreOnce()
-  const at = dice.below(blocks.length)
-  const block = mutateBytes(blocks[at]!, dice)
+  const at = random.below(blocks.length)
+  const block = mutateBytes(blocks[at]!, random)
   const others = blocks.map((one, i) => (i === at ? block : one))
-  const signed = dice.chance(1, 3) ? mutateSizes(artifact, dice) : artifact
+  const signed = random.chance(1, 3) ? mutateSizes(artifact, random) : artifact
   offered.what = `block ${at} of a tree core`
   offered.bytes = block
   return await attempt(() => unpacked(others, signed), treeMismatch)
 }
 
-function mutateSizes(artifact: Artifact, dice: Dice): Artifact {
+function mutateSizes(artifact: Artifact, random: Dice): Artifact {
   const { entries: count, bytes, tree } = artifact
-  const sizes = mutateValue({ count, bytes, blocks: tree.blocks, stored: tree.bytes }, dice)
+  const sizes = mutateValue({ count, bytes, blocks: tree.blocks, stored: tree.bytes }, random)
   const changed = { ...tree, blocks: sizes.blocks, bytes: sizes.stored }
   return { ...artifact, entries: sizes.count, bytes: sizes.bytes, tree: changed }
 }

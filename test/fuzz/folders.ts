@@ -54,9 +54,9 @@ async function sanity(): Promise<void> {
   demand(believed.releases.length === 3, 'a good folder holds its releases')
 }
 
-async function run(dice: Dice, offered: Offered): Promise<Outcome> {
+async function run(random: Dice, offered: Offered): Promise<Outcome> {
   const copy = (await populatedDisk()).fork()
-  for (let times = 1 + dice.below(3); times > 0; times--) await damage(copy, dice, offered)
+  for (let times = 1 + random.below(3); times > 0; times--) await damage(copy, random, offered)
   return await attempt(() => open(copy), checkLoadedState)
 }
 
@@ -75,14 +75,14 @@ function checkLoadedState(believed: Believed): string | null {
 
 const knownIds = new Set(wholeLife.map((statement) => toHex(idOfStatement(statement))))
 
-async function damage(target: MemoryDisk, dice: Dice, offered: Offered): Promise<void> {
+async function damage(target: MemoryDisk, random: Dice, offered: Offered): Promise<void> {
   const files = target.files()
-  const path = dice.pick(files)
+  const path = random.pick(files)
   const bytes = (await target.read(path)) ?? alloc(0)
-  const other = dice.pick(files)
+  const other = random.pick(files)
   const otherBytes = (await target.read(other)) ?? alloc(0)
   offered.what += ` ${path}`
-  switch (dice.below(8)) {
+  switch (random.below(8)) {
     case 0:
       return await target.remove(path)
     case 1:
@@ -93,17 +93,17 @@ async function damage(target: MemoryDisk, dice: Dice, offered: Offered): Promise
       return await target.rename(path, path.replace('/pending/', '/trusted/'))
     case 4: {
       // Plant an under-signed statement in the trusted folder.
-      const { statement } = dice.pick(samples)
-      const few = { ...statement, entries: statement.entries.slice(0, dice.below(3)) }
+      const { statement } = random.pick(samples)
+      const few = { ...statement, entries: statement.entries.slice(0, random.below(3)) }
       const name = toName(idOfStatement(statement))
       offered.bytes = wire(few)
       return await target.writeDurable(`${folder}/trusted/${name}`, offered.bytes)
     }
     case 5:
-      offered.bytes = splice(bytes, otherBytes, dice)
+      offered.bytes = splice(bytes, otherBytes, random)
       return await target.writeDurable(path, offered.bytes)
     default:
-      offered.bytes = mutateBytes(bytes, dice)
+      offered.bytes = mutateBytes(bytes, random)
       return await target.writeDurable(path, offered.bytes)
   }
 }
@@ -148,35 +148,35 @@ function withChecksum(value: unknown): Bytes {
   return fromText(`${crc32(fromText(json))} ${json}\n`)
 }
 
-async function runJournal(dice: Dice, offered: Offered): Promise<Outcome> {
-  if (dice.chance(1, 2)) {
+async function runJournal(random: Dice, offered: Offered): Promise<Outcome> {
+  if (random.chance(1, 2)) {
     offered.what = 'a pointer'
-    offered.bytes = dice.chance(1, 2)
-      ? mutateBytes(encodePointer(pointer), dice)
-      : withChecksum(mutateValue(pointer, dice, true))
+    offered.bytes = random.chance(1, 2)
+      ? mutateBytes(encodePointer(pointer), random)
+      : withChecksum(mutateValue(pointer, random, true))
     return await attempt(
       () => decodePointer(offered.bytes),
       ({ seq, op }) => (seq >= 0 && op >= 0 ? null : 'a number out of range')
     )
   }
   offered.what = 'a journal'
-  offered.bytes = mutatedJournal(dice)
+  offered.bytes = mutatedJournal(random)
   const { fault, goodBytes } = decodeJournal(offered.bytes)
   const isPast = goodBytes > offered.bytes.byteLength
   if (fault !== null && !isPast) return refusedWith(fault)
   return { codes: [], taken: true, fault: isPast ? 'it reads past its end' : null }
 }
 
-function mutatedJournal(dice: Dice): Bytes {
-  switch (dice.below(3)) {
+function mutatedJournal(random: Dice): Bytes {
+  switch (random.below(3)) {
     case 0:
-      return mutateBytes(concat(lines), dice)
+      return mutateBytes(concat(lines), random)
     case 1:
-      return concat(Array.from({ length: 4 }, () => dice.pick(lines)))
+      return concat(Array.from({ length: 4 }, () => random.pick(lines)))
     default: {
-      const at = dice.below(drafts.length)
+      const at = random.below(drafts.length)
       const line = { v: 1, seq: at + 1, ts: testNowMs, ...drafts[at]! }
-      return concat(lines.map((old, i) => (i === at ? withChecksum(mutateValue(line, dice, true)) : old)))
+      return concat(lines.map((old, i) => (i === at ? withChecksum(mutateValue(line, random, true)) : old)))
     }
   }
 }

@@ -51,10 +51,10 @@ function sanityOfIndices(): void {
   demand(equal(encodeIndex(read), encodeIndex(items)), 'a good index')
 }
 
-async function runIndex(dice: Dice, offered: Offered): Promise<Outcome> {
-  const changed = dice.chance(1, 2) ? written(() => encodeIndex(mutateItems(dice))) : null
-  const bytes = changed ?? mutateBytes(encodeIndex(items), dice)
-  const blocks = dice.chance(1, 4) ? dice.below(2_000) : blocksOfItems
+async function runIndex(random: Dice, offered: Offered): Promise<Outcome> {
+  const changed = random.chance(1, 2) ? written(() => encodeIndex(mutateItems(random))) : null
+  const bytes = changed ?? mutateBytes(encodeIndex(items), random)
+  const blocks = random.chance(1, 4) ? random.below(2_000) : blocksOfItems
   offered.what = `an index of ${blocks} blocks`
   offered.bytes = bytes
   return await attempt(
@@ -64,8 +64,8 @@ async function runIndex(dice: Dice, offered: Offered): Promise<Outcome> {
 }
 
 /** Mutates the items, reverting any that cannot be encoded. */
-function mutateItems(dice: Dice): readonly IndexItem[] {
-  return mutateValue(items, dice).map((item, i) => {
+function mutateItems(random: Dice): readonly IndexItem[] {
+  return mutateValue(items, random).map((item, i) => {
     if (!['patch', 'solid', 'base'].includes(item.kind)) return items[i % items.length]!
     const numbers = item.kind === 'solid' ? [] : [item.chunkBytes]
     const place = item.kind === 'base' ? [] : Object.values(item.place)

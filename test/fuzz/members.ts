@@ -99,14 +99,14 @@ async function sanity(): Promise<void> {
   demand(slotsNow().addMembership(other, testNowMs).tag === 'added', 'another good membership')
 }
 
-async function run(dice: Dice, offered: Offered): Promise<Outcome> {
-  switch (dice.below(8)) {
+async function run(random: Dice, offered: Offered): Promise<Outcome> {
+  switch (random.below(8)) {
     case 0:
-      return await readRecord(dice, offered, { what: 'an invite', list: invites })
+      return await readRecord(random, offered, { what: 'an invite', list: invites })
     case 1:
-      return await readRecord(dice, offered, { what: 'a certificate', list: certificates })
+      return await readRecord(random, offered, { what: 'a certificate', list: certificates })
     default:
-      return await runMembership(dice, offered)
+      return await runMembership(random, offered)
   }
 }
 
@@ -115,10 +115,10 @@ interface Records {
   readonly list: readonly Bytes[]
 }
 
-async function readRecord(dice: Dice, offered: Offered, { what, list }: Records): Promise<Outcome> {
-  const bytes = dice.pick(list)
-  const from = dice.pick([...invites, ...certificates])
-  const mutated = dice.chance(1, 4) ? splice(bytes, from, dice) : mutateBytes(bytes, dice)
+async function readRecord(random: Dice, offered: Offered, { what, list }: Records): Promise<Outcome> {
+  const bytes = random.pick(list)
+  const from = random.pick([...invites, ...certificates])
+  const mutated = random.chance(1, 4) ? splice(bytes, from, random) : mutateBytes(bytes, random)
   offered.what = what
   offered.bytes = mutated
   const wrong = 'non-canonical encoding'
@@ -134,8 +134,8 @@ async function readRecord(dice: Dice, offered: Offered, { what, list }: Records)
   )
 }
 
-async function runMembership(dice: Dice, offered: Offered): Promise<Outcome> {
-  const bytes = membership(dice)
+async function runMembership(random: Dice, offered: Offered): Promise<Outcome> {
+  const bytes = membership(random)
   offered.what = 'a membership'
   offered.bytes = bytes
   let seating: Seated | null = null
@@ -173,39 +173,39 @@ function membershipViolation({ invite, certificate }: Membership, result: Seated
   return isRevoked ? 'seated in a revoked slot' : null
 }
 
-function membership(dice: Dice): Bytes {
-  const bytes = dice.pick(good)
-  switch (dice.below(6)) {
+function membership(random: Dice): Bytes {
+  const bytes = random.pick(good)
+  switch (random.below(6)) {
     case 0:
-      return mutateBytes(bytes, dice)
+      return mutateBytes(bytes, random)
     case 1:
-      return splice(bytes, dice.pick(good), dice)
+      return splice(bytes, random.pick(good), random)
     case 2:
-      return concat([dice.pick(invites), dice.pick(certificates)])
+      return concat([random.pick(invites), random.pick(certificates)])
     default:
-      return mutateAndResign(dice)
+      return mutateAndResign(random)
   }
 }
 
 /** Mutates fields and re-signs both records, sometimes with the wrong keys. */
-function mutateAndResign(dice: Dice): Bytes {
-  const number = 1 + dice.below(2)
+function mutateAndResign(random: Dice): Bytes {
+  const number = 1 + random.below(2)
   const spots = [3, 5, 7, 8, 19, 20, 65_535]
   const times = [0, testNowMs - 400 * DAY, testNowMs + 4 * MINUTE, testNowMs + DAY, 2 ** 53 - 1]
-  const base = certificateFields(number, dice.pick(spots), 40 + dice.below(14))
-  const dated = dice.chance(1, 3) ? { ...base, issuedMs: dice.pick(times) } : base
-  const keyed = dice.chance(1, 8) ? { ...dated, node: alloc(32) } : dated
-  const certificate = dice.chance(1, 3) ? mutateValue(keyed, dice) : keyed
+  const base = certificateFields(number, random.pick(spots), 40 + random.below(14))
+  const dated = random.chance(1, 3) ? { ...base, issuedMs: random.pick(times) } : base
+  const keyed = random.chance(1, 8) ? { ...dated, node: alloc(32) } : dated
+  const certificate = random.chance(1, 3) ? mutateValue(keyed, random) : keyed
   const invite = inviteFields(number)
-  const free = dice.chance(1, 2) ? { ...invite, notAfterMs: dice.pick(times) } : invite
-  const changed = dice.chance(1, 3) ? mutateValue(free, dice) : free
+  const free = random.chance(1, 2) ? { ...invite, notAfterMs: random.pick(times) } : invite
+  const changed = random.chance(1, 3) ? mutateValue(free, random) : free
   const enrollers = [enroller, enroller, enroller, person(5), invitePair(number)]
   const issuers = [invitePair(number), invitePair(number), invitePair(3), enroller]
   const bytes = written(() =>
     concat([
-      signedBy(encodeInvite(changed), dice.pick(enrollers)),
-      signedBy(encodeCertificate(certificate), dice.pick(issuers))
+      signedBy(encodeInvite(changed), random.pick(enrollers)),
+      signedBy(encodeCertificate(certificate), random.pick(issuers))
     ])
   )
-  return bytes ?? mutateBytes(dice.pick(good), dice)
+  return bytes ?? mutateBytes(random.pick(good), random)
 }

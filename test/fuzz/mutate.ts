@@ -9,41 +9,41 @@ const boundaries: readonly Bytes[] = [
   'ffffffffffffffffff', '00000000', 'ffffffff', 'c3a9', '65cc81', 'e280ae', '0d0a', '1b5b324a'
 ].map((hex) => fromHex(hex)) // prettier-ignore
 
-type Op = (bytes: Bytes, dice: Dice) => Bytes
+type Op = (bytes: Bytes, random: Dice) => Bytes
 
 const ops: readonly Op[] = [
   flip,
   flip,
   flip,
-  (bytes, dice) => bytes.slice(0, dice.below(bytes.byteLength + 1)),
-  (bytes, dice) => cut(bytes, dice, dice.below(bytes.byteLength + 1), 1 + dice.below(40)),
-  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.bytes(1 + dice.below(12)), 0),
-  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(boundaries), dice.below(5)),
-  (bytes, dice) => put(bytes, dice.below(bytes.byteLength + 1), dice.pick(boundaries), 1),
+  (bytes, random) => bytes.slice(0, random.below(bytes.byteLength + 1)),
+  (bytes, random) => cut(bytes, random, random.below(bytes.byteLength + 1), 1 + random.below(40)),
+  (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.bytes(1 + random.below(12)), 0),
+  (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.pick(boundaries), random.below(5)),
+  (bytes, random) => put(bytes, random.below(bytes.byteLength + 1), random.pick(boundaries), 1),
   duplicate,
   swap,
-  (bytes, dice) => concat([bytes, dice.bytes(1 + dice.below(4))])
+  (bytes, random) => concat([bytes, random.bytes(1 + random.below(4))])
 ]
 
 /** Applies one to three random byte mutations. */
-export function mutateBytes(bytes: Bytes, dice: Dice): Bytes {
+export function mutateBytes(bytes: Bytes, random: Dice): Bytes {
   let mutated = bytes
-  for (let times = 1 + dice.below(3); times > 0; times--) mutated = dice.pick(ops)(mutated, dice)
+  for (let times = 1 + random.below(3); times > 0; times--) mutated = random.pick(ops)(mutated, random)
   return mutated
 }
 
 /** Joins a prefix of `a` to a suffix of `b`. */
-export function splice(a: Bytes, b: Bytes, dice: Dice): Bytes {
-  const from = dice.below(a.byteLength + 1)
-  const to = dice.chance(1, 2) ? Math.min(from, b.byteLength) : dice.below(b.byteLength + 1)
+export function splice(a: Bytes, b: Bytes, random: Dice): Bytes {
+  const from = random.below(a.byteLength + 1)
+  const to = random.chance(1, 2) ? Math.min(from, b.byteLength) : random.below(b.byteLength + 1)
   return concat([a.subarray(0, from), b.subarray(to)])
 }
 
-function flip(bytes: Bytes, dice: Dice): Bytes {
-  if (bytes.byteLength === 0) return dice.bytes(1)
+function flip(bytes: Bytes, random: Dice): Bytes {
+  if (bytes.byteLength === 0) return random.bytes(1)
   const flipped = copy(bytes)
-  for (let bits = 1 + dice.below(3); bits > 0; bits--) {
-    flipped[dice.below(flipped.byteLength)]! ^= 1 << dice.below(8)
+  for (let bits = 1 + random.below(3); bits > 0; bits--) {
+    flipped[random.below(flipped.byteLength)]! ^= 1 << random.below(8)
   }
   return flipped
 }
@@ -52,24 +52,24 @@ function put(bytes: Bytes, at: number, insert: Bytes, remove: number): Bytes {
   return concat([bytes.subarray(0, at), insert, bytes.subarray(at + remove)])
 }
 
-function cut(bytes: Bytes, dice: Dice, at: number, size: number): Bytes {
-  return put(bytes, at, alloc(dice.below(2)), size)
+function cut(bytes: Bytes, random: Dice, at: number, size: number): Bytes {
+  return put(bytes, at, alloc(random.below(2)), size)
 }
 
 /** Duplicates a random range. */
-function duplicate(bytes: Bytes, dice: Dice): Bytes {
-  const from = dice.below(bytes.byteLength + 1)
-  const piece = bytes.subarray(from, from + 1 + dice.below(100))
-  return put(bytes, dice.below(bytes.byteLength + 1), piece, 0)
+function duplicate(bytes: Bytes, random: Dice): Bytes {
+  const from = random.below(bytes.byteLength + 1)
+  const piece = bytes.subarray(from, from + 1 + random.below(100))
+  return put(bytes, random.below(bytes.byteLength + 1), piece, 0)
 }
 
 /** Swaps two ranges of equal size. */
-function swap(bytes: Bytes, dice: Dice): Bytes {
-  const size = 1 + dice.below(40)
-  if (bytes.byteLength < 2 * size) return flip(bytes, dice)
+function swap(bytes: Bytes, random: Dice): Bytes {
+  const size = 1 + random.below(40)
+  if (bytes.byteLength < 2 * size) return flip(bytes, random)
   const swapped = copy(bytes)
-  const first = dice.below(bytes.byteLength - 2 * size + 1)
-  const second = first + size + dice.below(bytes.byteLength - first - 2 * size + 1)
+  const first = random.below(bytes.byteLength - 2 * size + 1)
+  const second = first + size + random.below(bytes.byteLength - first - 2 * size + 1)
   swapped.set(bytes.subarray(second, second + size), first)
   swapped.set(bytes.subarray(first, first + size), second)
   return swapped
@@ -90,13 +90,13 @@ interface Spot {
 }
 
 /** Mutates one or two nested values. With `loose`, their types may change too. */
-export function mutateValue<T>(value: T, dice: Dice, loose = false): T {
+export function mutateValue<T>(value: T, random: Dice, loose = false): T {
   let mutated: unknown = value
-  for (let times = 1 + dice.below(2); times > 0; times--) {
+  for (let times = 1 + random.below(2); times > 0; times--) {
     const spots: Spot[] = []
     walk(mutated, [], spots)
-    const spot = dice.pick(spots)
-    mutated = replaceAt(mutated, spot.path, (old) => mutateField(old, dice, loose))
+    const spot = random.pick(spots)
+    mutated = replaceAt(mutated, spot.path, (old) => mutateField(old, random, loose))
   }
   // The shape is preserved unless `loose` is set, where callers treat the result as unknown.
   return mutated as T
@@ -125,23 +125,23 @@ function replaceAt(value: unknown, path: Spot['path'], change: (old: unknown) =>
 
 const kinds: readonly unknown[] = [null, true, false, 7, -1, 'x', [], {}, [[]], { a: 1 }]
 
-function mutateField(old: unknown, dice: Dice, loose: boolean): unknown {
-  if (loose && dice.chance(1, 3)) return dice.pick(kinds)
-  if (typeof old === 'number') return dice.chance(1, 4) ? old + 1 : dice.pick(numbers)
+function mutateField(old: unknown, random: Dice, loose: boolean): unknown {
+  if (loose && random.chance(1, 3)) return random.pick(kinds)
+  if (typeof old === 'number') return random.chance(1, 4) ? old + 1 : random.pick(numbers)
   if (typeof old === 'boolean') return !old
-  if (typeof old === 'string') return dice.chance(1, 4) ? `${old}x` : dice.pick(texts)
-  if (old instanceof Uint8Array) return mutateByteField(old, dice)
-  if (Array.isArray(old)) return mutateList(old, dice)
-  if (loose && typeof old === 'object' && old !== null) return mutateKeys(old, dice)
+  if (typeof old === 'string') return random.chance(1, 4) ? `${old}x` : random.pick(texts)
+  if (old instanceof Uint8Array) return mutateByteField(old, random)
+  if (Array.isArray(old)) return mutateList(old, random)
+  if (loose && typeof old === 'object' && old !== null) return mutateKeys(old, random)
   return old
 }
 
-function mutateByteField(old: Bytes, dice: Dice): Bytes {
-  switch (dice.below(4)) {
+function mutateByteField(old: Bytes, random: Dice): Bytes {
+  switch (random.below(4)) {
     case 0:
       return alloc(old.byteLength)
     case 1:
-      return dice.bytes(old.byteLength)
+      return random.bytes(old.byteLength)
     case 2:
       return old.map((byte, i) => (i === 0 ? byte ^ 1 : byte))
     default:
@@ -150,9 +150,9 @@ function mutateByteField(old: Bytes, dice: Dice): Bytes {
 }
 
 /** Entries dropped, doubled, out of order, or far too many. */
-function mutateList(old: readonly unknown[], dice: Dice): readonly unknown[] {
-  const item = dice.pick(old)
-  switch (dice.below(5)) {
+function mutateList(old: readonly unknown[], random: Dice): readonly unknown[] {
+  const item = random.pick(old)
+  switch (random.below(5)) {
     case 0:
       return old.slice(1)
     case 1:
@@ -166,14 +166,14 @@ function mutateList(old: readonly unknown[], dice: Dice): readonly unknown[] {
   }
 }
 
-function mutateKeys(old: object, dice: Dice): object {
+function mutateKeys(old: object, random: Dice): object {
   const entries = Object.entries(old)
-  const at = dice.below(entries.length)
-  switch (dice.below(3)) {
+  const at = random.below(entries.length)
+  switch (random.below(3)) {
     case 0:
       return Object.fromEntries(entries.filter((_, i) => i !== at))
     case 1:
-      return { ...old, [dice.pick(texts)]: dice.pick(kinds) }
+      return { ...old, [random.pick(texts)]: random.pick(kinds) }
     default:
       return Object.fromEntries(
         entries.map(([key, value], i) => [i === at ? `${key}s` : key, value])

@@ -29,7 +29,7 @@ export interface Target {
   readonly weight: number
   /** Throws unless valid input is accepted; otherwise rejections would prove nothing. */
   readonly sanity: () => void | Promise<void>
-  readonly run: (dice: Dice, offered: Offered) => Outcome | Promise<Outcome>
+  readonly run: (random: Dice, offered: Offered) => Outcome | Promise<Outcome>
 }
 
 export const refusedWith = (code: Code): Outcome => ({ codes: [code], taken: false, fault: null })

@@ -155,37 +155,37 @@ async function sanityOfFiles(): Promise<void> {
   }
 }
 
-async function runFiles(dice: Dice, offered: Offered): Promise<Outcome> {
-  const reader = dice.pick(readers)
-  const bytes = dice.pick(reader.good)
+async function runFiles(random: Dice, offered: Offered): Promise<Outcome> {
+  const reader = random.pick(readers)
+  const bytes = random.pick(reader.good)
   offered.what = 'a signer file'
-  offered.bytes = mutatedLine(bytes, dice)
+  offered.bytes = mutatedLine(bytes, random)
   return await reader.read(offered.bytes)
 }
 
-function mutatedLine(bytes: Bytes, dice: Dice): Bytes {
-  switch (dice.below(6)) {
+function mutatedLine(bytes: Bytes, random: Dice): Bytes {
+  switch (random.below(6)) {
     case 0:
-      return mutateBytes(toLine(bytes), dice)
+      return mutateBytes(toLine(bytes), random)
     case 1:
-      return toLine(dice.pick(all))
+      return toLine(random.pick(all))
     case 2:
-      return toLine(splice(bytes, dice.pick(all), dice))
+      return toLine(splice(bytes, random.pick(all), random))
     case 3:
-      return toLine(otherCard(dice))
+      return toLine(otherCard(random))
     default:
-      return toLine(mutateBytes(bytes, dice))
+      return toLine(mutateBytes(bytes, random))
   }
 }
 
 /** Mutates a card and signs it with its own key, another key or the old signature. */
-function otherCard(dice: Dice): Bytes {
-  const card = mutateValue(dice.chance(1, 2) ? fields : drawn, dice)
-  const old = dice.pick(cards).slice(-64)
+function otherCard(random: Dice): Bytes {
+  const card = mutateValue(random.chance(1, 2) ? fields : drawn, random)
+  const old = random.pick(cards).slice(-64)
   const signers = [person(7), person(8), null]
-  const signer = dice.pick(signers)
+  const signer = random.pick(signers)
   const bytes = written(() => encodeCard(card, (c) => (signer === null ? old : sign(c, signer))))
-  return bytes ?? mutateBytes(dice.pick(cards), dice)
+  return bytes ?? mutateBytes(random.pick(cards), random)
 }
 
 const joinTexts = [
@@ -200,11 +200,11 @@ function sanityOfJoins(): void {
   }
 }
 
-async function runJoin(dice: Dice, offered: Offered): Promise<Outcome> {
-  const text = dice.pick(joinTexts)
-  const mutated = dice.chance(1, 4)
-    ? splice(fromText(text), fromText(dice.pick(joinTexts)), dice)
-    : mutateBytes(fromText(text), dice)
+async function runJoin(random: Dice, offered: Offered): Promise<Outcome> {
+  const text = random.pick(joinTexts)
+  const mutated = random.chance(1, 4)
+    ? splice(fromText(text), fromText(random.pick(joinTexts)), random)
+    : mutateBytes(fromText(text), random)
   offered.what = 'a join string'
   offered.bytes = mutated
   const input = toText(mutated)

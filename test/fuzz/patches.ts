@@ -66,23 +66,23 @@ async function getFixture(): Promise<Fixture> {
 
 async function makeFixture(): Promise<Fixture> {
   const disk = new MemoryDisk()
-  const dice = new Dice('trees', 0)
-  const code = letters(dice, 6_000)
+  const random = new Dice('trees', 0)
+  const code = letters(random, 6_000)
   const old = await writeTree(disk, '/v/old', [
-    ['aa/one', letters(dice, 700)],
+    ['aa/one', letters(random, 700)],
     ['aa/two', code],
-    ['bin', letters(dice, 3_000)],
-    ['gone', letters(dice, 400)],
+    ['bin', letters(random, 3_000)],
+    ['gone', letters(random, 400)],
     ['hollow', null],
     ['nothing', new Uint8Array(0)],
     ['to', { link: 'aa/one' }]
   ])
   const now = await writeTree(disk, '/v/now', [
-    ['aa/new', letters(dice, 300)],
-    ['aa/one', letters(dice, 900)],
+    ['aa/new', letters(random, 300)],
+    ['aa/one', letters(random, 900)],
     ['aa/two', withEdits(code)],
     ['bb/two', withEdits(code)],
-    ['bin', letters(dice, 3_000)],
+    ['bin', letters(random, 3_000)],
     ['void', new Uint8Array(0)],
     ['to', { link: 'aa/new' }]
   ])
@@ -100,8 +100,8 @@ async function makeFixture(): Promise<Fixture> {
   return { disk, trees: [old, now], samples }
 }
 
-function letters(dice: Dice, size: number): Bytes {
-  return dice.bytes(size).map((byte) => 97 + (byte % 7))
+function letters(random: Dice, size: number): Bytes {
+  return random.bytes(size).map((byte) => 97 + (byte % 7))
 }
 
 function withEdits(bytes: Bytes): Bytes {
@@ -177,11 +177,11 @@ function reassemble(patch: Bytes, streams: readonly Stream[]): Bytes {
 
 type FourStreams = readonly [PackedStream, PackedStream, PackedStream, PackedStream]
 
-async function runPatch(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runPatch(random: Dice, offered: Offered): Promise<Outcome> {
   const { disk, samples } = await getFixture()
-  const { from, to, patch, streams } = dice.pick(samples)
+  const { from, to, patch, streams } = random.pick(samples)
   offered.what = 'a patch'
-  offered.bytes = await mutatedPatch({ patch, streams, other: dice.pick(samples).patch }, dice)
+  offered.bytes = await mutatedPatch({ patch, streams, other: random.pick(samples).patch }, random)
   const work = disk.fork()
   const outcome = await attempt(
     async () => await applied(work, offered.bytes, from, to.artifact),
@@ -196,11 +196,11 @@ interface Parts {
   readonly other: Bytes
 }
 
-async function mutatedPatch({ patch, streams, other }: Parts, dice: Dice): Promise<Bytes> {
-  if (dice.chance(1, 3)) return mutateBytes(patch, dice)
-  if (dice.chance(1, 10)) return splice(patch, other, dice)
-  const at = dice.chance(1, 3) ? 0 : dice.below(streams.length)
-  const changed = await packed(mutateStream(streams[at]!.bytes, dice))
+async function mutatedPatch({ patch, streams, other }: Parts, random: Dice): Promise<Bytes> {
+  if (random.chance(1, 3)) return mutateBytes(patch, random)
+  if (random.chance(1, 10)) return splice(patch, other, random)
+  const at = random.chance(1, 3) ? 0 : random.below(streams.length)
+  const changed = await packed(mutateStream(streams[at]!.bytes, random))
   return reassemble(patch, streams.with(at, changed))
 }
 
@@ -216,10 +216,10 @@ const hostile = [
 ]
 
 /** Mutates bytes or, in a tree delta, inserts an unsafe path. */
-function mutateStream(stream: Bytes, dice: Dice): Bytes {
+function mutateStream(stream: Bytes, random: Dice): Bytes {
   const at = find(stream, fromText('aa/'))
-  if (at === -1 || dice.chance(1, 2)) return mutateBytes(stream, dice)
-  const name = fromText(dice.pick(hostile))
+  if (at === -1 || random.chance(1, 2)) return mutateBytes(stream, random)
+  const name = fromText(random.pick(hostile))
   const changed = copy(stream)
   changed.set(name.subarray(0, changed.byteLength - at), at)
   return changed
@@ -232,18 +232,18 @@ function find(bytes: Bytes, part: Bytes): number {
   return -1
 }
 
-async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runCore(random: Dice, offered: Offered): Promise<Outcome> {
   const { disk, trees } = await getFixture()
-  const tree = dice.pick(trees)
-  const at = dice.below(tree.blocks.length)
-  const block = dice.chance(1, 8)
-    ? splice(tree.blocks[at]!, dice.pick(trees).blocks[0]!, dice)
-    : mutateBytes(tree.blocks[at]!, dice)
+  const tree = random.pick(trees)
+  const at = random.below(tree.blocks.length)
+  const block = random.chance(1, 8)
+    ? splice(tree.blocks[at]!, random.pick(trees).blocks[0]!, random)
+    : mutateBytes(tree.blocks[at]!, random)
   offered.what = `block ${at} of a tree core`
   offered.bytes = block
   const others = tree.blocks.map((one, i) => (i === at ? block : one))
-  const signed = dice.chance(1, 4) ? mutateValue(tree.artifact, dice) : tree.artifact
-  const reuse = dice.chance(1, 2) ? [dice.pick(trees).folder] : []
+  const signed = random.chance(1, 4) ? mutateValue(tree.artifact, random) : tree.artifact
+  const reuse = random.chance(1, 2) ? [random.pick(trees).folder] : []
   const work = disk.fork()
   const outcome = await attempt(
     async () => await unpacked(work, others, { ...signed, platform: 'linux-x64' }, reuse),
@@ -252,19 +252,19 @@ async function runCore(dice: Dice, offered: Offered): Promise<Outcome> {
   return checkCleanup(work, outcome)
 }
 
-async function runLocal(dice: Dice, offered: Offered): Promise<Outcome> {
+async function runLocal(random: Dice, offered: Offered): Promise<Outcome> {
   const { disk, samples } = await getFixture()
-  const { from, to, patch } = samples[dice.below(2)]!
+  const { from, to, patch } = samples[random.below(2)]!
   const work = disk.fork()
   const files = work.files().filter((path) => path.startsWith(`${from!.folder}/`))
-  const path = dice.pick(files)
-  const bytes = mutateBytes((await work.read(path)) ?? fromText('a link'), dice)
+  const path = random.pick(files)
+  const bytes = mutateBytes((await work.read(path)) ?? fromText('a link'), random)
   await work.remove(path)
   await work.create(path, bytes, 0o644)
   offered.what = `another "${path}" in a local tree`
   offered.bytes = bytes
   const damaged = work.fork()
-  if (dice.chance(1, 2)) {
+  if (random.chance(1, 2)) {
     // Chunk reuse is only an optimization, so local damage must not make it fail.
     await unpacked(damaged, to.blocks, to.artifact, [from!.folder])
     const fault = findStrayWrite(damaged) ?? (await treeMismatch(damaged, to))

@@ -74,13 +74,13 @@ export async function fuzz(options: Options): Promise<Report> {
   for (const target of of) await target.sanity()
   const tally = new Tally()
   for (let run = from; run < from + runs; run++) {
-    const dice = new Dice(seed, run)
-    const target = choose(of, dice)
+    const random = new Dice(seed, run)
+    const target = choose(of, random)
     const started = process.cpuUsage()
     const offered: Offered = { bytes: alloc(0), what: '' }
     let outcome: Outcome
     try {
-      outcome = await target.run(dice, offered)
+      outcome = await target.run(random, offered)
     } catch (error) {
       outcome = { codes: [], taken: false, fault: `crash: ${describeError(error)}` }
     }
@@ -132,9 +132,9 @@ function count<K>(counts: Map<K, number>, key: K): void {
   counts.set(key, (counts.get(key) ?? 0) + 1)
 }
 
-function choose(of: readonly Target[], dice: Dice): Target {
+function choose(of: readonly Target[], random: Dice): Target {
   const sum = of.reduce((total, { weight }) => total + weight, 0)
-  let at = dice.below(sum)
+  let at = random.below(sum)
   for (const target of of) {
     at -= target.weight
     if (at < 0) return target

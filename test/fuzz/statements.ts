@@ -43,15 +43,15 @@ function sanity(): void {
   demand(unlawful(believeNothing(network.id), believed) === null, 'the oracle rejects valid input')
 }
 
-function run(dice: Dice, offered: Offered): Outcome {
-  const scene = dice.pick(scenes)
+function run(random: Dice, offered: Offered): Outcome {
+  const scene = random.pick(scenes)
   const codes = new Set<Code>()
   const alarms = new Set<Code>()
   let { believed } = scene
   // Sometimes submit several, to exercise signature merging and trust succession.
-  for (let left = dice.chance(1, 5) ? 3 : 1; left > 0; left--) {
-    const sample = dice.pick(samples)
-    const bytes = dice.pick(mutators)(sample, dice, codes)
+  for (let left = random.chance(1, 5) ? 3 : 1; left > 0; left--) {
+    const sample = random.pick(samples)
+    const bytes = random.pick(mutators)(sample, random, codes)
     offered.bytes = bytes
     offered.what = `${sample.name} on "${scene.name}"`
     const before = believed
@@ -83,14 +83,14 @@ function stateAfter(before: Believed, verdict: Verdict): Believed {
   return verdict.believed ?? before
 }
 
-type Mutator = (sample: Sample, dice: Dice, codes: Set<Code>) => Bytes
+type Mutator = (sample: Sample, random: Dice, codes: Set<Code>) => Bytes
 
 const unchanged: Mutator = ({ statement }) => wire(statement)
 
 const mutators: readonly Mutator[] = [
-  (sample, dice, codes) => mutateBytes(unchanged(sample, dice, codes), dice),
-  (sample, dice, codes) => mutateBytes(unchanged(sample, dice, codes), dice),
-  ({ statement }, dice) => splice(wire(statement), wire(dice.pick(samples).statement), dice),
+  (sample, random, codes) => mutateBytes(unchanged(sample, random, codes), random),
+  (sample, random, codes) => mutateBytes(unchanged(sample, random, codes), random),
+  ({ statement }, random) => splice(wire(statement), wire(random.pick(samples).statement), random),
   mutateEntries,
   mutateEntries,
   mutateBody,
@@ -103,33 +103,33 @@ const mutators: readonly Mutator[] = [
 ]
 
 /** Mutates only the signatures. */
-function mutateEntries({ statement, signers }: Sample, dice: Dice): Bytes {
+function mutateEntries({ statement, signers }: Sample, random: Dice): Bytes {
   const { entries, canonical } = statement
-  const at = dice.below(entries.length)
+  const at = random.below(entries.length)
   const chosen = entries[at] ?? signBytes(canonical, 1)
   const rest = entries.filter((_, i) => i !== at)
-  const n = dice.pick(signers)
+  const n = random.pick(signers)
   const put = (more: readonly Entry[]): Bytes =>
     envelope(statement.network, statement.type, statement.body, more)
-  switch (dice.below(11)) {
+  switch (random.below(11)) {
     case 0:
-      return put(entries.slice(0, dice.below(entries.length)))
+      return put(entries.slice(0, random.below(entries.length)))
     case 1:
       return put([...rest, chosen, chosen, chosen].toReversed())
     case 2:
       return put([...rest, otherSignature(statement, n === 0 ? 1 : n), chosen].slice(-entries.length))
     case 3:
-      return put([...rest, { ...chosen, alg: dice.below(256) }])
+      return put([...rest, { ...chosen, alg: random.below(256) }])
     case 4:
       return put([...rest, plusOrder(chosen)])
     case 5:
-      return put([...rest, { ...chosen, bytes: mutateBytes(chosen.bytes, dice) }])
+      return put([...rest, { ...chosen, bytes: mutateBytes(chosen.bytes, random) }])
     case 6:
-      return put([...rest, ...dice.pick(samples).statement.entries])
+      return put([...rest, ...random.pick(samples).statement.entries])
     case 7:
-      return put([...rest, signBytes(canonical, 60 + dice.below(9))])
+      return put([...rest, signBytes(canonical, 60 + random.below(9))])
     case 8:
-      return put(Array.from({ length: 1 + dice.below(200) }, () => chosen))
+      return put(Array.from({ length: 1 + random.below(200) }, () => chosen))
     case 9:
       return put(entries.map((entry) => ({ ...entry, bytes: entry.bytes.slice(0, 96) })))
     default:
@@ -138,24 +138,24 @@ function mutateEntries({ statement, signers }: Sample, dice: Dice): Bytes {
 }
 
 /** Mutates the body bytes and re-signs them in a valid envelope. */
-function mutateBody({ statement, signers }: Sample, dice: Dice): Bytes {
-  const other = dice.pick(samples).statement.body
-  const body = dice.chance(1, 4)
-    ? splice(statement.body, other, dice)
-    : mutateBytes(statement.body, dice)
-  return signedBy(statement, { ...statement, body }, { signers, dice })
+function mutateBody({ statement, signers }: Sample, random: Dice): Bytes {
+  const other = random.pick(samples).statement.body
+  const body = random.chance(1, 4)
+    ? splice(statement.body, other, random)
+    : mutateBytes(statement.body, random)
+  return signedBy(statement, { ...statement, body }, { signers, dice: random })
 }
 
 /** Mutates a field, falling back to an unchecked encoder if needed. */
 function mutateField(
   { statement, signers, body }: Sample,
-  dice: Dice,
+  random: Dice,
   codes: Set<Code>
 ): Bytes {
-  if (body === null) return mutateBody({ name: '', statement, signers, body }, dice)
-  const mutated = mutateValue(body, dice)
+  if (body === null) return mutateBody({ name: '', statement, signers, body }, random)
+  const mutated = mutateValue(body, random)
   const written = writeBody(mutated, codes)
-  return signedBy(statement, { ...statement, body: written ?? statement.body }, { signers, dice })
+  return signedBy(statement, { ...statement, body: written ?? statement.body }, { signers, dice: random })
 }
 
 function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
@@ -174,10 +174,10 @@ function writeBody(body: KnownBody, codes: Set<Code>): Bytes | null {
 }
 
 /** Changes the type or network around the same body. */
-function mutateEnvelope({ statement, signers }: Sample, dice: Dice): Bytes {
-  const type = dice.chance(1, 2) ? dice.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
+function mutateEnvelope({ statement, signers }: Sample, random: Dice): Bytes {
+  const type = random.chance(1, 2) ? random.pick([1, 2, 3, 4, 5, 6, 60, 128, 200]) : statement.type
   const nets = [network.id, otherNetwork.id, new Uint8Array(32), statement.network]
-  return signedBy(statement, { ...statement, type, network: dice.pick(nets) }, { signers, dice })
+  return signedBy(statement, { ...statement, type, network: random.pick(nets) }, { signers, dice: random })
 }
 
 interface SigningOptions {
@@ -186,7 +186,7 @@ interface SigningOptions {
 }
 
 /** Signs with a quorum, too few keys, unknown keys or a mix, or keeps the old signatures. */
-function signedBy(old: Statement, parts: Statement, { signers, dice }: SigningOptions): Bytes {
+function signedBy(old: Statement, parts: Statement, { signers, dice: random }: SigningOptions): Bytes {
   const head = canonicalOf(parts.network, parts.type, parts.body)
   const by = (keys: readonly number[]): readonly Entry[] =>
     keys.map((n) => signBytes(head, n === 0 ? 1 : n))
@@ -200,7 +200,7 @@ function signedBy(old: Statement, parts: Statement, { signers, dice }: SigningOp
     () => by([1, 2, 3, 4, 5, 11, 12]),
     () => old.entries
   ]
-  return envelope(parts.network, parts.type, parts.body, dice.pick(choices)())
+  return envelope(parts.network, parts.type, parts.body, random.pick(choices)())
 }
 
 /** Encodes canonical bytes without enforcing limits. */

@@ -123,20 +123,20 @@ function sendMalformed(
   { seed, from, count }: { seed: string; from: number; count: number }
 ): void {
   for (let number = from; number < from + count && !rogue.gone; number++) {
-    const dice = new Dice(seed, number)
-    rogue.channel.send(dice.pick(numbers), malformed(dice))
+    const random = new Dice(seed, number)
+    rogue.channel.send(random.pick(numbers), malformed(random))
   }
 }
 
 /** Random bytes, two spliced frames or one mutated frame. */
-function malformed(dice: Dice): Bytes {
-  const { bytes } = dice.pick(samples)
-  switch (dice.below(4)) {
+function malformed(random: Dice): Bytes {
+  const { bytes } = random.pick(samples)
+  switch (random.below(4)) {
     case 0:
-      return dice.bytes(dice.below(2_000))
+      return random.bytes(random.below(2_000))
     case 1:
-      return splice(bytes, dice.pick(samples).bytes, dice)
+      return splice(bytes, random.pick(samples).bytes, random)
     default:
-      return mutateBytes(bytes, dice)
+      return mutateBytes(bytes, random)
   }
 }
