@@ -1,6 +1,5 @@
 import { spawn } from 'node:child_process'
-import { signalGroup } from './launcher/pids.ts'
-import type { HookEnd } from './state/exits.ts'
+import { signalGroup } from './signal-group.ts'
 
 const OUTPUT_BYTES = 1_048_576
 const SAID_LETTERS = 2_048
@@ -15,6 +14,18 @@ export interface Bounds {
   /** Left out: who we are. */
   readonly uid?: number
   readonly gid?: number
+}
+
+/** How a child process ended. */
+export interface HookEnd {
+  /** Null if a signal ended it, including a kill for a timeout or too much output. */
+  readonly exit: number | null
+  readonly signal: string | null
+  readonly timedOut: boolean
+  /** It exceeded the output limit. */
+  readonly overflowed: boolean
+  /** Whether the required result file exists; null if none is required. */
+  readonly hasResult: boolean | null
 }
 
 /** How a program ended, and the last it said. */

@@ -6,13 +6,14 @@ import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { callDaemon } from '../../lib/control/client.ts'
-import { livingPid, signalGroup } from '../../lib/host/launcher/pids.ts'
+import { livingPid } from '../../lib/host/launcher/pids.ts'
 import type { NodeStatus } from '../demo/fleet.ts'
 import { start as startProgram, stop } from '../demo/proc.ts'
 import { InsideDesk } from './inside.ts'
 import { node, type Said } from './operator.ts'
 import { repoRoot } from '../tools/paths.ts'
 import { reservePort } from '../tools/ports.ts'
+import { signalGroup } from '../../lib/host/signal-group.ts'
 
 /** One signer, a network of nodes that need no invite, an app that answers with its label. */
 export class World {

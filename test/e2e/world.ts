@@ -5,7 +5,7 @@ import { rmSync } from 'node:fs'
 import { cp, mkdir, mkdtemp, readdir, readFile, writeFile } from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
-import { livingPid, signalGroup } from '../../lib/host/launcher/pids.ts'
+import { livingPid } from '../../lib/host/launcher/pids.ts'
 import { Ceremony } from '../demo/ceremony.ts'
 import { Fleet, type Member } from '../demo/fleet.ts'
 import { environment, killAll, run, start, stop, stopAll, type Ended } from '../demo/proc.ts'
@@ -13,6 +13,7 @@ import type { Shipped } from '../demo/releases.ts'
 import { publishHere } from './publisher.ts'
 import { repoRoot } from '../tools/paths.ts'
 import { cacheDerivedKeys } from '../tools/key-cache.ts'
+import { signalGroup } from '../../lib/host/signal-group.ts'
 
 /** Plan *small*, with minutes shortened to what a test can wait for. */
 export const plan = {

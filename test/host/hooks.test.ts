@@ -4,10 +4,11 @@ import { join } from 'node:path'
 import test from 'brittle'
 import { codeOf } from '../../lib/cutover/reasons.ts'
 import { noLocalApp, type LocalApp } from '../../lib/host/app/runspec.ts'
-import { judgeHookExit, type HookEnd } from '../../lib/host/state/exits.ts'
+import { judgeHookExit } from '../../lib/host/state/exits.ts'
 import { runLocalHook } from '../../lib/host/state/local-hook.ts'
 import { later } from './rig.ts'
 import { Lab, one, two } from './state-lab.ts'
+import type { HookEnd } from '../../lib/host/bounded.ts'
 
 const ended: HookEnd = {
   exit: 0,

@@ -8,8 +8,9 @@ import { burdenIn } from '../../lib/host/app/burden.ts'
 import { AppPrograms } from '../../lib/host/app/programs.ts'
 import { lacksMemory, residentBytes } from '../../lib/host/app/room.ts'
 import { runBounded, type Ran } from '../../lib/host/bounded.ts'
-import { signalGroup, startTime } from '../../lib/host/launcher/pids.ts'
+import { startTime } from '../../lib/host/launcher/pids.ts'
 import { later } from './rig.ts'
+import { signalGroup } from '../../lib/host/signal-group.ts'
 
 const isRoot = process.getuid?.() === 0
 const bounds = { cwd: '/', env: { PATH: '/usr/bin:/bin' }, timeMs: 60_000 }

@@ -1,10 +1,17 @@
 import * as fs from 'node:fs/promises'
-import { dirname, join } from 'node:path'
+import { dirname, join, relative } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import type { Place } from './job.ts'
 
 /** Where this program itself lies in a jail that runs parts of it. */
 export const ourFolder = '/.upswell'
+
+const libFolder = dirname(fileURLToPath(new URL('../../index.js', import.meta.url)))
+
+/** The path inside a jail of a compiled script of this package. */
+export function pathInJail(script: URL): string {
+  return join(ourFolder, 'lib', relative(libFolder, fileURLToPath(script)))
+}
 
 /**
  * This program, as far as the first process of a jail needs it: `lib`, what says that it is made of
@@ -15,7 +22,7 @@ export async function ownPlaces(scratch: string): Promise<readonly Place[]> {
   await fs.writeFile(manifest, '{"type":"module"}\n')
   await fs.chmod(manifest, 0o644)
   const places = [
-    { path: join(import.meta.dirname, '..', '..'), at: `${ourFolder}/lib` },
+    { path: libFolder, at: `${ourFolder}/lib` },
     { path: manifest, at: `${ourFolder}/package.json` }
   ]
   const koffi = await packageFolder('koffi')

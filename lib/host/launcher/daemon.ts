@@ -3,8 +3,9 @@ import { backoffMs, noteExit, usualBackoff } from '../../cutover/keepalive.ts'
 import type { LaunchConfig } from './config.ts'
 import { runningNode } from './own/running-node.ts'
 import type { Succession } from './own/succession.ts'
-import { forgetPid, notePid, signalGroup } from './pids.ts'
+import { forgetPid, notePid } from './pids.ts'
 import { isSystemError } from '../failure.ts'
+import { signalGroup } from '../signal-group.ts'
 
 /** Ends that no restart can cure: wrong config, an era that is not supported. */
 const finalCodes: readonly number[] = [2, 40]

@@ -60,18 +60,6 @@ export function startedAt(folder: string, name: string): number {
   return statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
 }
 
-/** Signals a process group; false for one that is gone already, or became another user's. */
-export function signalGroup(pid: number, signal: NodeJS.Signals | 0): boolean {
-  try {
-    process.kill(-pid, signal)
-    return true
-  } catch (error) {
-    const code = errorCode(error)
-    if (code === 'ESRCH' || code === 'EPERM') return false
-    throw error
-  }
-}
-
 /** When `pid` started, in the system's own words; null if it does not run. */
 export function startTime(pid: number): string | null {
   if (process.platform === 'linux') {

@@ -1,6 +1,7 @@
 import { readdirSync, readFileSync } from 'node:fs'
 import { errnoOf } from '../failure.ts'
-import { forgetPid, notedProcesses, signalGroup, type StopOptions } from './pids.ts'
+import { forgetPid, notedProcesses, type StopOptions } from './pids.ts'
+import { signalGroup } from '../signal-group.ts'
 
 const pollMs = 10
 /** A process in uninterruptible I/O can outlast SIGKILL. */

@@ -8,10 +8,11 @@ import type { LauncherNews, Serving, SlotView, SpawnOrder, Traffic } from './con
 import type { Target } from './link.ts'
 import { OutputTail } from './output.ts'
 import { within, type Patience } from './patience.ts'
-import { forgetPid, notePid, signalGroup } from './pids.ts'
+import { forgetPid, notePid } from './pids.ts'
 import { freePort, someTaken } from './ports.ts'
 import { stopGroup } from './process-group.ts'
 import { leaveAlone, letGo, plain, startProcess, type Dressed } from './start.ts'
+import { signalGroup } from '../signal-group.ts'
 
 export interface SlotOptions {
   readonly name: 'a' | 'b'

@@ -4,7 +4,7 @@ import { join } from 'node:path'
 import { isOtaError } from '../../base/errors.ts'
 import type { Jail } from '../jail/jail.ts'
 import { ownNode } from '../jail/own.ts'
-import { ourFolder, ownPlaces } from '../jail/program.ts'
+import { ownPlaces, pathInJail } from '../jail/program.ts'
 import { stayInJail } from '../jail/stay.ts'
 import type { WatchOrder } from './watch.ts'
 
@@ -17,7 +17,7 @@ export async function canWatch(jail: Jail, how: WatchOrder['how']): Promise<bool
   try {
     const node = await ownNode()
     const job = {
-      argv: ['node', `${ourFolder}/lib/host/netwatch/attempt.js`, how],
+      argv: ['node', pathInJail(new URL('./attempt.js', import.meta.url)), how],
       cwd: '/tmp',
       readOnly: [...node.places, ...(await ownPlaces(scratch))],
       writable: [],

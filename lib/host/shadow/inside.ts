@@ -3,15 +3,14 @@ import { accessSync, constants } from 'node:fs'
 import type { Socket } from 'node:net'
 import { resolve as resolvePath } from 'node:path'
 import { commandFailure, probeFailure, type Probed } from '../app/probe.ts'
-import { runBounded } from '../bounded.ts'
+import { runBounded, type HookEnd } from '../bounded.ts'
 import { realClock } from '../clock.ts'
 import { Channel } from '../launcher/channel.ts'
 import { filler, freePort } from '../launcher/ports.ts'
 import { addressOf, bindRaw, isRaw, type RawSocket } from '../launcher/raw.ts'
-import { signalGroup } from '../launcher/pids.ts'
 import { startProcess } from '../launcher/start.ts'
 import { Watch } from '../netwatch/watch.ts'
-import { judgeHookExit, type HookEnd } from '../state/exits.ts'
+import { judgeHookExit } from '../state/exits.ts'
 import { Meter, overLimit } from './meters.ts'
 import {
   answerMs,
@@ -23,6 +22,7 @@ import {
   type ShadowWord
 } from './order.ts'
 import { failedConnections } from './refused.ts'
+import { signalGroup } from '../signal-group.ts'
 
 const lookMs = 100
 const meterMs = 500

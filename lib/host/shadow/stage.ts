@@ -4,7 +4,7 @@ import { environment, filler } from '../app/environment.ts'
 import type { RunSpec } from '../app/runspec.ts'
 import type { Overlay, Place, StayingJob } from '../jail/job.ts'
 import { ownNode } from '../jail/own.ts'
-import { ourFolder as ours, ownPlaces } from '../jail/program.ts'
+import { ourFolder, ownPlaces, pathInJail } from '../jail/program.ts'
 import type { SystemPlaces } from '../jail/places.ts'
 import { resolverAddress } from '../netwatch/resolver.ts'
 import { listeningSockets, socketsMax } from '../netwatch/sockets.ts'
@@ -67,7 +67,7 @@ export async function stageShadow(staging: Staging, system: SystemPlaces): Promi
   const sockets = join(scratch, 'sockets')
   await fs.mkdir(sockets, { recursive: true, mode: 0o700 })
   const folders = [
-    { path: sockets, at: `${ours}/sockets` },
+    { path: sockets, at: `${ourFolder}/sockets` },
     ...(state.tag === 'folder' ? [{ path: state.path, at: inside.state }] : []),
     ...(bait === null ? [] : [bait])
   ]
@@ -78,7 +78,7 @@ export async function stageShadow(staging: Staging, system: SystemPlaces): Promi
     ...(state.tag === 'live' ? [{ path: state.path, at: inside.state }] : [])
   ]
   const job = {
-    argv: ['node', `${ours}/lib/host/shadow/shim.js`],
+    argv: ['node', pathInJail(new URL('./shim.js', import.meta.url))],
     cwd: '/tmp',
     readOnly: [
       ...node.places,
@@ -172,11 +172,20 @@ function linksFor(decoys: readonly Decoy[]): readonly Place[] {
 async function decoysFor({ bait }: Staging, system: SystemPlaces): Promise<readonly Decoy[]> {
   const table = await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')
   const taken = [...system.readOnly, ...system.links].map(({ at }) => at)
-  const shown = [...taken, ours, '/app', '/tmp', '/proc', '/dev', '/node', bait?.at ?? ours]
+  const shown = [
+    ...taken,
+    ourFolder,
+    '/app',
+    '/tmp',
+    '/proc',
+    '/dev',
+    '/node',
+    bait?.at ?? ourFolder
+  ]
   const isFree = (path: string): boolean =>
     !shown.some((one) => path === one || path.startsWith(`${one}/`) || one.startsWith(`${path}/`))
   return listeningSockets(table)
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)
-    .map((socket, index) => ({ ...socket, at: `${ours}/sockets/${index}` }))
+    .map((socket, index) => ({ ...socket, at: `${ourFolder}/sockets/${index}` }))
 }

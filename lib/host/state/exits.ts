@@ -1,16 +1,5 @@
 import type { LocalHooks } from '../app/runspec.ts'
-
-/** How a hook ended, as its parent saw it. */
-export interface HookEnd {
-  /** Null when a signal ended it, ours at a time-out or a flood included. */
-  readonly exit: number | null
-  readonly signal: string | null
-  readonly timedOut: boolean
-  /** It printed more than it may. */
-  readonly overflowed: boolean
-  /** Whether the file it owes is there; null: it owes none. */
-  readonly hasResult: boolean | null
-}
+import type { HookEnd } from '../bounded.ts'
 
 /**
  * `retry`: it asks for another try later. `failed`: with the reason in words; `number` is what it
