@@ -14,33 +14,28 @@ import { Cloner, type Names } from './clone.ts'
 import { absent, inOrder, realDisk, toRead, toStat } from './disk.ts'
 import { onDisk } from './failure.ts'
 
-/**
- * A window of a file at most: read here, it lies in the cache of the core that hashes it. What is
- * longer takes so long that handing it over does not matter.
- */
+/** Reads up to this size are synchronous, which keeps the data in this core's cache. */
 const shortBytes = MIB
-/** After so long the loop gets a turn: a signal to stop must be heard. */
-const turnMs = 10
+/** How often to yield to the event loop, so that a stop signal is handled. */
+const yieldMs = 10
 
 /**
- * The machine's file system for a thread, or a process, that has nothing else to do. To look at a
- * file and to read a short one takes microseconds, and six times that where it is handed to a pool
- * of threads and waited for: with a tree of small files that is most of the work. What is written
- * is synced, several files at a time, as by `realDisk`.
+ * A `Disk` for a dedicated thread or process. Stats and small reads are synchronous, about six
+ * times faster than through the thread pool. Writes behave as in `realDisk`.
  */
 export function aloneDisk(): Disk {
   const disk = realDisk()
   const cloner = new Cloner({}, names)
-  let turnedMs = performance.now()
+  let yieldedMs = performance.now()
 
-  async function now<T>(deed: string, path: string, run: () => Promise<T>): Promise<T> {
-    if (performance.now() - turnedMs > turnMs) {
+  async function runBlocking<T>(action: string, path: string, run: () => Promise<T>): Promise<T> {
+    if (performance.now() - yieldedMs > yieldMs) {
       await new Promise((resolve) => {
         setImmediate(resolve)
       })
-      turnedMs = performance.now()
+      yieldedMs = performance.now()
     }
-    return await onDisk(deed, path, run)
+    return await onDisk(action, path, run)
   }
 
   return {
@@ -48,30 +43,30 @@ export function aloneDisk(): Disk {
     readAt: async (path, offset, size, into) =>
       size > shortBytes
         ? await disk.readAt(path, offset, size, into)
-        : await now('read', path, async () => await done(() => readPart(path, offset, size, into))),
+        : await runBlocking('read', path, async () => await asPromise(() => readPart(path, offset, size, into))),
     list: async (path) =>
-      await now('list', path, async () => {
-        return inOrder((await absent(done(() => readdirSync(path)))) ?? [])
+      await runBlocking('list', path, async () => {
+        return inOrder((await absent(asPromise(() => readdirSync(path)))) ?? [])
       }),
     stat: async (path) =>
-      await now('look at', path, async () => {
+      await runBlocking('look at', path, async () => {
         const found = await absent(names.lstat(path))
         return found === null ? null : toStat(found)
       }),
     readLink: async (path) =>
-      await now('read the link', path, async () => await done(() => readlinkSync(path))),
+      await runBlocking('read the link', path, async () => await asPromise(() => readlinkSync(path))),
     clone: async (path, from, mode) =>
-      await now('copy', path, async () => await cloner.clone(path, from, mode))
+      await runBlocking('copy', path, async () => await cloner.clone(path, from, mode))
   }
 }
 
 const names: Names = {
-  lstat: async (path) => await done(() => lstatSync(path)),
-  link: async (from, path) => await done(() => linkSync(from, path))
+  lstat: async (path) => await asPromise(() => lstatSync(path)),
+  link: async (from, path) => await asPromise(() => linkSync(from, path))
 }
 
-/** Runs it at once; what it throws comes as of a promise. */
-async function done<T>(run: () => T): Promise<T> {
+/** Runs synchronously and turns a throw into a rejection. */
+async function asPromise<T>(run: () => T): Promise<T> {
   return await Promise.resolve(run())
 }
 

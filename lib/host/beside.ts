@@ -15,26 +15,26 @@ export interface BesideParts {
 }
 
 /**
- * What may take minutes and must not stand before a start or a take-back: rehearsals, and making
- * state. State is made one piece after the other, and what an op made is removed only behind that.
+ * Runs rehearsals and migrations, which can take minutes and must not delay a start or a rollback.
+ * Migrations and discards share one queue.
  */
 export class Beside {
-  readonly #parts: BesideParts
-  /** Rises with every end of a rehearsal: what began before it answers nobody any more. */
+  readonly #deps: BesideParts
+  /** Incremented when a rehearsal ends, so that late results are dropped. */
   #round = 0
   readonly #queue = new SerialQueue()
 
-  constructor(parts: BesideParts) {
-    this.#parts = parts
+  constructor(deps: BesideParts) {
+    this.#deps = deps
   }
 
-  /** Resolves when it is done and answered, or was ended; rejects for no reason of a release. */
+  /** Resolves when finished or cancelled. A release's failure is an event, not a rejection. */
   async perform(command: BesideCommand): Promise<void> {
-    const { rehearsal, state, discard } = this.#parts
+    const { rehearsal, state, discard } = this.#deps
     switch (command.tag) {
       case 'migrate':
       case 'down':
-        await this.#queue.run(async () => this.#parts.emit(await state.perform(command)))
+        await this.#queue.run(async () => this.#deps.emit(await state.perform(command)))
         break
       case 'discard':
         await this.#queue.run(async () => await discard(command.op))
@@ -48,7 +48,7 @@ export class Beside {
       case 'shadow': {
         const round = this.#round
         const answer = await rehearsal.perform(command)
-        if (answer !== null) this.#tell(answer, round)
+        if (answer !== null) this.#emitIfCurrent(answer, round)
         break
       }
       default:
@@ -58,10 +58,10 @@ export class Beside {
 
   async close(): Promise<void> {
     this.#round++
-    await this.#parts.rehearsal.end(null)
+    await this.#deps.rehearsal.end(null)
   }
 
-  #tell(event: Event, round: number): void {
-    if (round === this.#round) this.#parts.emit(event)
+  #emitIfCurrent(event: Event, round: number): void {
+    if (round === this.#round) this.#deps.emit(event)
   }
 }

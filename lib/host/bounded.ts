@@ -2,16 +2,16 @@ import { spawn } from 'node:child_process'
 import { signalGroup } from './signal-group.ts'
 
 const OUTPUT_BYTES = 1_048_576
-const SAID_LETTERS = 2_048
-/** What it said may still be on its way when it has ended. */
-const lastWordsMs = 1_000
+const TAIL_CHARS = 2_048
+/** Time allowed for remaining output after the exit. */
+const flushMs = 1_000
 
 export interface Bounds {
   readonly cwd: string
-  /** All of it; nothing of ours is added. */
+  /** The complete environment; nothing is inherited. */
   readonly env: Readonly<Record<string, string>>
   readonly timeMs: number
-  /** Left out: who we are. */
+  /** Defaults to the current user. */
   readonly uid?: number
   readonly gid?: number
 }
@@ -28,29 +28,29 @@ export interface HookEnd {
   readonly hasResult: boolean | null
 }
 
-/** How a program ended, and the last it said. */
+/** The exit status and last output of a program. */
 export interface Ran {
   readonly end: HookEnd
   readonly said: string
 }
 
 /**
- * Runs a program outside of a jail, in a group of its own, which ends with it: by time, by what it
- * prints (1 MiB), or by itself. One that is not there ends with 127, as a shell would say.
+ * Runs a program, unjailed, in its own process group. The group is killed on exit, on timeout or
+ * after 1 MiB of output. A missing program exits with 127, as in a shell.
  */
 export async function runBounded(
   [program = '', ...args]: readonly string[],
-  { timeMs, env, ...how }: Bounds
+  { timeMs, env, ...options }: Bounds
 ): Promise<Ran> {
   return await new Promise((resolve) => {
     const stdio = ['ignore', 'pipe', 'pipe'] as const
     const child = spawn(program, args, {
-      ...how,
+      ...options,
       env: { ...env },
       detached: true,
       stdio: [...stdio]
     })
-    let [printed, said, timedOut, overflowed] = [0, '', false, false]
+    let [printed, output, timedOut, overflowed] = [0, '', false, false]
     const kill = (): void => {
       if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
     }
@@ -61,7 +61,7 @@ export async function runBounded(
     for (const stream of [child.stdout, child.stderr]) {
       stream?.setEncoding('utf8').on('data', (text: string) => {
         printed += text.length
-        said = (said + text).slice(-SAID_LETTERS)
+        output = (output + text).slice(-TAIL_CHARS)
         if (printed <= OUTPUT_BYTES || overflowed) return
         overflowed = true
         kill()
@@ -69,17 +69,17 @@ export async function runBounded(
     }
     const settle = (exit: number | null, signal: string | null): void => {
       clearTimeout(timer)
-      resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, said })
+      resolve({ end: { exit, signal, timedOut, overflowed, hasResult: null }, said: output })
     }
     child.once('error', (error) => {
-      said = error.message
+      output = error.message
       settle(127, null)
     })
     child.once('close', settle)
     child.once('exit', (exit, signal) => {
-      // what it left behind in its group ends with it, and what left its group is not waited for
+      // Kill the rest of the group, and do not wait for processes that left it.
       kill()
-      setTimeout(() => settle(exit, signal), lastWordsMs).unref()
+      setTimeout(() => settle(exit, signal), flushMs).unref()
     })
   })
 }

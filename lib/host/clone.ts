@@ -2,7 +2,7 @@ import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { errnoOf } from './failure.ts'
 
-/** How a cloner looks at files and names them. */
+/** The file system calls that can be replaced with synchronous ones. */
 export interface Names {
   readonly lstat: (path: string) => Promise<Stats>
   readonly link: (from: string, path: string) => Promise<void>
@@ -12,40 +12,39 @@ const { COPYFILE_EXCL, COPYFILE_FICLONE_FORCE, O_NOFOLLOW, O_RDONLY } = constant
 const permissionBits = 0o7777
 const writeBits = 0o222
 
-/** A copy would meet these as well: they are no reason to try one. */
-const lasting = ['EEXIST', 'ENOENT', 'ENOSPC', 'EDQUOT']
+/** Errors that a plain copy would hit too. */
+const fatalErrnos = ['EEXIST', 'ENOENT', 'ENOSPC', 'EDQUOT']
 
 /**
- * Gives a verified file a second name or a copy, as cheap as the file system can: shared blocks,
- * else a hard link, else all bytes again. A link shares the inode: only where nobody may write and
- * the mode is the one that is wanted, executable bit included.
+ * Duplicates a verified file by reflink, hard link or copy, whichever works first. A hard link
+ * shares the inode, so it is used only for a read-only file that has the wanted mode.
  */
 export class Cloner {
   readonly #links: boolean
-  readonly #names: Names
-  /** Devices that were seen to share no blocks; asking for each file would cost a file each. */
-  readonly #without = new Set<number>()
+  readonly #calls: Names
+  /** Cached per device, because each failed attempt creates a file. */
+  readonly #noReflink = new Set<number>()
 
-  constructor({ links = true }: { readonly links?: boolean }, names: Names = fs) {
+  constructor({ links = true }: { readonly links?: boolean }, calls: Names = fs) {
     this.#links = links
-    this.#names = names
+    this.#calls = calls
   }
 
   async clone(path: string, from: string, mode: number): Promise<void> {
-    const found = await this.#names.lstat(from)
-    if (!this.#without.has(found.dev)) {
-      if (await tried(fs.copyFile(from, path, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE))) {
+    const found = await this.#calls.lstat(from)
+    if (!this.#noReflink.has(found.dev)) {
+      if (await succeeds(fs.copyFile(from, path, COPYFILE_EXCL | COPYFILE_FICLONE_FORCE))) {
         await finish(path, mode)
         return
       }
-      this.#without.add(found.dev)
+      this.#noReflink.add(found.dev)
     }
     const isSame = found.isFile() && (found.mode & permissionBits) === mode
     if (
       this.#links &&
       isSame &&
       (mode & writeBits) === 0 &&
-      (await tried(this.#names.link(from, path)))
+      (await succeeds(this.#calls.link(from, path)))
     ) {
       return
     }
@@ -54,13 +53,13 @@ export class Cloner {
   }
 }
 
-/** False where the file system cannot; what a copy would meet too is thrown. */
-async function tried(deed: Promise<void>): Promise<boolean> {
+/** Returns false if the file system does not support the operation. */
+async function succeeds(operation: Promise<void>): Promise<boolean> {
   try {
-    await deed
+    await operation
     return true
   } catch (error) {
-    if (lasting.includes(errnoOf(error) ?? '')) throw error
+    if (fatalErrnos.includes(errnoOf(error) ?? '')) throw error
     return false
   }
 }

@@ -7,13 +7,12 @@ import { errnoOf } from './failure.ts'
 
 const readFd = promisify(read)
 const PART_BYTES = 4_096
-/** A descriptor that is not ready yet is asked again this often. */
+/** Retry interval for a descriptor that is not ready. */
 const AGAIN_MS = 20
 
 /**
- * All bytes of a descriptor that whoever started us has opened: a file, a pipe or a socket. Secrets
- * come this way, never by argument or environment. `USAGE` when it is not open, `OVER_LIMIT` above
- * `max` bytes. The caller wipes what it gets.
+ * Reads an inherited descriptor to its end. Secrets arrive this way, so the caller must wipe the
+ * result. Throws `USAGE` if it is not open and `OVER_LIMIT` above `max` bytes.
  */
 export async function readDescriptor(fd: number, max: number): Promise<Bytes> {
   let all = alloc(0)

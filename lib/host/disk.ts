@@ -8,13 +8,13 @@ import { Cloner } from './clone.ts'
 import { errnoOf, onDisk } from './failure.ts'
 
 const { O_APPEND, O_CREAT, O_EXCL, O_NOFOLLOW, O_NONBLOCK, O_RDONLY, O_WRONLY } = constants
-/** What was a file a moment ago may be a pipe now, on which an open would wait for ever. */
+/** Non-blocking, because a file may have been replaced by a FIFO. */
 export const toRead = O_RDONLY | O_NONBLOCK
 const createNew = O_WRONLY | O_CREAT | O_EXCL | O_NOFOLLOW
 
 /**
- * The machine's file system. New files are 0600 unless told; a final link is never followed.
- * `links`: whether a verified file may get a second name instead of a copy.
+ * The real file system. New files default to mode 0600; a final symlink is never followed. `links`
+ * allows hard links instead of copies.
  */
 export function realDisk({ links = true } = {}): Disk {
   const cloner = new Cloner({ links })
@@ -63,7 +63,7 @@ export function realDisk({ links = true } = {}): Disk {
   }
 }
 
-/** A missing file is a value. */
+/** Maps a missing file to null. */
 export async function absent<T>(found: Promise<T>): Promise<T | null> {
   try {
     return await found
@@ -102,7 +102,6 @@ async function listNames(path: string): Promise<readonly string[]> {
   return inOrder((await absent(fs.readdir(path))) ?? [])
 }
 
-/** By their bytes. */
 export function inOrder(names: readonly string[]): readonly string[] {
   return names.toSorted((a, b) => compare(fromText(a), fromText(b)))
 }
@@ -164,15 +163,15 @@ async function truncateSynced(path: string, size: number): Promise<void> {
 async function removeAll(path: string): Promise<void> {
   const found = await absent(fs.lstat(path))
   if (found === null) return
-  if (found.isDirectory()) await openFolders(path)
+  if (found.isDirectory()) await makeWritable(path)
   await fs.rm(path, { recursive: true, force: true })
 }
 
 /** Version folders are 0555; nothing inside one can be removed before its owner may write. */
-async function openFolders(path: string): Promise<void> {
+async function makeWritable(path: string): Promise<void> {
   await fs.chmod(path, 0o700)
   for (const entry of await fs.readdir(path, { withFileTypes: true })) {
-    if (entry.isDirectory()) await openFolders(join(path, entry.name))
+    if (entry.isDirectory()) await makeWritable(join(path, entry.name))
   }
 }
 

@@ -1,11 +1,11 @@
 import { setFlagsFromString } from 'node:v8'
 
-/** Ten times what V8 runs of a function before it optimises it. */
+/** Ten times V8's default threshold for optimising a function. */
 const interruptBudget = 700_000
 
 /**
- * Has V8 optimise only what runs for long. A daemon works for seconds and waits for days: of what
- * a fetch of 20 MB takes an eighth went into code that was hardly used again (`bench:spread`).
+ * Makes V8 optimise only long-running code. A daemon mostly waits, and an eighth of the cost of a
+ * 20 MB fetch went into compiling code that was barely reused.
  */
 export function compileLess(): void {
   setFlagsFromString(`--interrupt-budget=${interruptBudget}`)

@@ -1,3 +1,4 @@
+/** Maps system call errors to `OtaError`. */
 import type { Code } from '../base/codes.ts'
 import { OtaError } from '../base/errors.ts'
 
@@ -11,39 +12,38 @@ const codes: Readonly<Record<string, Code>> = {
   ENOTDIR: 'USAGE'
 }
 
-/** What was named is there, and another thing than was asked for. */
+/** Errors for a path that exists but has the wrong type. */
 const kinds: Readonly<Record<string, string>> = {
   EISDIR: 'is a folder, need a file',
   ENOTDIR: 'lies below a file, need a folder'
 }
 
-const words: Readonly<Record<string, string>> = {
+const descriptions: Readonly<Record<string, string>> = {
   ENOSPC: 'the disk is full',
-  EDQUOT: 'the quota of this user is spent',
-  EACCES: 'this user has no right to',
-  EPERM: 'this user has no right to',
+  EDQUOT: 'disk quota exceeded',
+  EACCES: 'permission denied',
+  EPERM: 'permission denied',
   EROFS: 'the file system is read-only',
   ENOENT: 'there is no such folder',
   EMFILE: 'too many files are open',
-  EIO: 'the disk fails'
+  EIO: 'I/O error'
 }
 
 /** What a failed system call means, with its errno name: `the disk is full (ENOSPC)`. */
-function sayErrno(errno: string): string {
-  return Object.hasOwn(words, errno) ? `${words[errno]} (${errno})` : errno
+function describeErrno(errno: string): string {
+  return Object.hasOwn(descriptions, errno) ? `${descriptions[errno]} (${errno})` : errno
 }
 
-/** The errno name of a failed system call, or null for any other error; ours have a code too. */
+/** The errno name of a failed system call; null for other errors, including `OtaError`. */
 export function errnoOf(error: unknown): string | null {
   if (error instanceof OtaError || !(error instanceof Error) || !('code' in error)) return null
   return typeof error.code === 'string' ? error.code : null
 }
 
 /**
- * Runs one deed on the file system and gives its failure one of our codes: `NO_SPACE`,
- * `NO_PERMISSION`, `USAGE`, else `INTERNAL`; the cause stays attached.
+ * Runs a file operation and maps its error to `NO_SPACE`, `NO_PERMISSION`, `USAGE` or `INTERNAL`.
  */
-export async function onDisk<T>(deed: string, path: string, run: () => Promise<T>): Promise<T> {
+export async function onDisk<T>(action: string, path: string, run: () => Promise<T>): Promise<T> {
   try {
     return await run()
   } catch (cause) {
@@ -51,23 +51,19 @@ export async function onDisk<T>(deed: string, path: string, run: () => Promise<T
     const errno = errnoOf(cause) ?? 'unknown'
     const kind = kinds[errno]
     const text =
-      kind === undefined ? `cannot ${deed} "${path}": ${sayErrno(errno)}` : `"${path}" ${kind}`
+      kind === undefined ? `cannot ${action} "${path}": ${describeErrno(errno)}` : `"${path}" ${kind}`
     throw new OtaError(codes[errno] ?? 'INTERNAL', text, { cause, facts: { path, errno } })
   }
 }
 
-/** Whether the system refused a call, and nothing of ours is wrong. */
 export function isSystemError(error: unknown): error is NodeJS.ErrnoException {
   return error instanceof Error && 'errno' in error && 'syscall' in error
 }
 
-/**
- * Does what is good to have and no more: what the system refuses, a full disk say, is left undone.
- * Whatever else is wrong is thrown.
- */
-export function ifPossible(deed: () => void): void {
+/** Runs a best-effort action. Ignores system errors, such as a full disk, and throws others. */
+export function ifPossible(action: () => void): void {
   try {
-    deed()
+    action()
   } catch (error) {
     if (!isSystemError(error)) throw error
   }

@@ -37,34 +37,34 @@ import { StateWork } from './state/work.ts'
 export interface MachineOptions {
   /** Absolute path. */
   readonly home: string
-  /** Asked at each `prepare`, so that a change of the config is in force from then on. */
+  /** Read at each `prepare`, so that config changes apply. */
   readonly local: () => LocalApp
   readonly facts: Facts
   /** The artifact of a release for this platform, null if there is none or it is unknown. */
   readonly release: (name: string) => ReleaseFacts | null
-  /** What else a tree must be to run here; rejects with `BAD_TREE`. */
+  /** Additional tree validation; rejects with `BAD_TREE`. */
   readonly check?: (tree: string) => Promise<void>
   /** Edges after whose journal line this process is to die; for tests. */
   readonly crashAfter?: string | undefined
-  /** Whom the app runs as; left out: as ourselves. */
+  /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
-  /** What a rehearsal finds here; left out: what this machine has. */
+  /** Overrides the detected sandbox capabilities. */
   readonly means?: Pick<RehearsalOptions, 'jail' | 'watches'>
-  /** Hears every number the app reports of itself. */
+  /** Receives every metric that the app reports. */
   readonly onMetric?: MetricListener
-  /** Which of the releases named an era forbids to run, by the notes kept here; left out: none. */
+  /** Returns those of `releases` that an era forbids, according to the journal notes. */
   readonly parked?: (
     notes: ReadonlyMap<string, string>,
     releases: readonly string[]
   ) => Promise<readonly string[]>
-  /** The launcher went: a daemon has nothing to do then. */
+  /** Called when the launcher is gone. */
   readonly onLost: () => void
 }
 
 /**
- * The machine in the hands of the daemon: its lock, journal and pointer, its version folders, and
- * through the launcher its processes. Opened, it has recovered; then it is told commands and tells
- * events, one at a time, in the order in which they happened.
+ * Carries out cutover commands on this host. Owns the home's lock, journal, pointer and version
+ * folders, and controls processes through the launcher. Opening it runs recovery. Events are
+ * emitted in order.
  */
 export class Machine extends Life {
   readonly home: Home
@@ -79,15 +79,15 @@ export class Machine extends Life {
   #client: LauncherClient | null = null
   #renews = false
   #processes: Processes | null = null
-  #beside: Beside | null = null
+  #jobs: Beside | null = null
   /** As of the last step. */
   #state: State | null = null
   #recovered: Step | null = null
   readonly #events = new Outbox<Event>()
   #configFault: string | null = null
-  /** What came before we were open; null from then on. */
-  #earlyNews: LauncherEvent[] | null = []
-  #turn: Promise<void> = Promise.resolve()
+  /** Events received while opening; null afterwards. */
+  #earlyEvents: LauncherEvent[] | null = []
+  #queue: Promise<void> = Promise.resolve()
 
   constructor(clock: Clock, disk: Disk, log: Log, options: MachineOptions) {
     super()
@@ -103,58 +103,53 @@ export class Machine extends Life {
     this.#crash = new CrashPoint(this.home.run, options.crashAfter)
   }
 
-  /**
-   * What recovery found: journal its lines, perform its commands, go on from its state. Valid once
-   * open.
-   */
+  /** The recovery step that the caller must journal and perform. Valid once open. */
   get recovered(): Step {
-    if (this.#recovered === null) throw new Error('the machine is not open')
+    if (this.#recovered === null) throw new Error('the deployer is not open')
     return this.#recovered
   }
 
-  /** How much depends on the app right now, 0 to 100, by its release or by its own word. */
+  /** The app's current responsibility, 0 to 100. */
   get responsibility(): number {
     const { live } = this.#state ?? this.recovered.state
     return this.#processes?.responsibilityOf(live) ?? 0
   }
 
-  /** Why the app runs by an earlier configuration than the one that is there; null: it does not. */
+  /** Why the current configuration could not be applied; null if it was. */
   get configFault(): string | null {
     return this.#configFault
   }
 
-  /** What other rooms asked to be kept with `note`, as of opening and since. */
+  /** The notes persisted by other modules. */
   get notes(): ReadonlyMap<string, string> {
-    return this.#open().notes
+    return this.#requireJournal().notes
   }
 
-  /** Hears every event from now on, those before included. One listener. */
+  /** Sets the single listener and replays earlier events. */
   onEvent(listener: (event: Event) => void): void {
     this.#events.listen(listener)
   }
 
   /**
-   * Makes the lines of a step durable, and what others remember of it in the same write; only then
-   * may its commands be performed. `NO_SPACE` and `NO_PERMISSION` reject: the step must not be
-   * taken.
+   * Persists a step's lines and notes in one write, before its commands may run. On `NO_SPACE` or
+   * `NO_PERMISSION` the step must not be taken.
    */
   async append(lines: readonly JournalDraft[], state: State, notes: Notes = []): Promise<void> {
-    const journal = this.#open()
+    const journal = this.#requireJournal()
     await journal.append(lines, notes)
     this.#state = state
     this.#crash.passed(lines)
     if (journal.isLong && state.op === null) await journal.compact(compactLines(state))
   }
 
-  /** Keeps a text of another room in the journal, durable when it resolves. */
+  /** Durably stores a note in the journal. */
   async note(key: string, text: string): Promise<void> {
-    await this.#open().note(key, text)
+    await this.#requireJournal().note(key, text)
   }
 
   /**
-   * Performs a command of the machine's own; its answer comes as an event. False for those that
-   * others perform: `fetch`, `confirm`, `report`, `alarm`. Commands are performed in order, one
-   * after the other.
+   * Queues a command; its result arrives as an event. Returns false for commands handled elsewhere:
+   * `fetch`, `confirm`, `report` and `alarm`.
    */
   perform(command: Command): boolean {
     const work = this.#workOf(command)
@@ -163,14 +158,14 @@ export class Machine extends Life {
     return true
   }
 
-  /** Says one line to every app that reads its stream; the others are passed over. */
+  /** Sends a line to every app that has a control stream. */
   async tellApps(line: string): Promise<void> {
     for (const slot of ['a', 'b'] as const) await this.#processes?.control.tell(slot, line)
   }
 
   /** Resolves when the commands given so far are performed. */
   async idle(): Promise<void> {
-    await this.#turn
+    await this.#queue
   }
 
   /** Hashes an installed tree again; a reason if it is not what was signed. */
@@ -179,7 +174,7 @@ export class Machine extends Life {
     return await this.#files.verifyInstalled(release, startedAt(join(this.home.run, 'pids'), live))
   }
 
-  /** What the disk lacks for a release, in words; "": there is room, or nobody can say. */
+  /** Describes the disk space missing for a release; empty if none or unknown. */
   async roomText(release: string): Promise<string> {
     return await this.#files.roomText(release)
   }
@@ -192,8 +187,8 @@ export class Machine extends Life {
   }
 
   /**
-   * Ends the launcher, and us with it. `keep`: the app goes on by itself until the next launcher of
-   * this home; its process number. Throws `HELD` with the reason where that cannot be.
+   * Stops the launcher and the daemon. With `keep` the app keeps running and its PID is returned;
+   * throws `HELD` if that is impossible.
    */
   async quit({ keep }: { readonly keep: boolean }): Promise<number | null> {
     const app = keep ? 'keep' : 'stop'
@@ -216,16 +211,16 @@ export class Machine extends Life {
     this.#journal = journal
     const { client, view } = await LauncherClient.open(
       this.home.run,
-      (event) => this.#take(event),
+      (event) => this.#onLauncherEvent(event),
       this.#options.onLost
     )
     this.#client = this.own(client)
     if (
-      !Object.values(view.slots).some((one) => one?.status === 'up' || one?.status === 'ending')
+      !Object.values(view.slots).some((slot) => slot?.status === 'up' || slot?.status === 'ending')
     ) {
       await applyOwnership(this.home.path, this.#options.user ?? null, this.#log)
     }
-    // One that was started by an earlier version does not know how.
+    // An older launcher lacks `renew`.
     this.#renews = view.renews === true
     const processes = new Processes(this.#clock, this.#disk, this.#log, {
       home: this.home,
@@ -240,7 +235,7 @@ export class Machine extends Life {
       user: this.#options.user ?? null
     })
     this.#processes = this.own(processes)
-    this.#beside = this.own(this.#makeBeside())
+    this.#jobs = this.own(this.#createJobs())
     await processes.adopt(view)
     const restored = await restorePointer(this.#disk, this.#log, this.home, journal)
     const found = restored.pointer
@@ -257,22 +252,22 @@ export class Machine extends Life {
       nowMs()
     )
     await this.home.sweep(this.#recovered.state.op?.op ?? null)
-    // Whatever was rehearsed died with the daemon that began it.
+    // A rehearsal does not survive its daemon.
     await this.#disk.remove(join(this.home.path, 'snapshots'))
-    const early = this.#earlyNews ?? []
-    this.#earlyNews = null
-    for (const event of early) this.#take(event)
+    const early = this.#earlyEvents ?? []
+    this.#earlyEvents = null
+    for (const event of early) this.#onLauncherEvent(event)
   }
 
   #enqueue(work: () => Promise<void>): void {
-    const before = this.#turn
+    const before = this.#queue
     const run = async (): Promise<void> => {
       await before
       await work()
     }
-    this.#turn = run().catch((error: unknown) => {
+    this.#queue = run().catch((error: unknown) => {
       if (this.closing !== null) return
-      // Neither a disk nor a release is at fault, so we are, and the next start recovers.
+      // An internal error: crash, and let the next start recover.
       throw error
     })
   }
@@ -307,7 +302,7 @@ export class Machine extends Life {
       case 'migrate':
       case 'down':
       case 'discard':
-        return async () => await Promise.resolve(this.#goBeside(command))
+        return async () => await Promise.resolve(this.#startJob(command))
       case 'fetch':
       case 'confirm':
       case 'report':
@@ -318,22 +313,22 @@ export class Machine extends Life {
     }
   }
 
-  /** Begun in its turn; nothing behind it waits for its end. */
-  #goBeside(command: BesideCommand): void {
-    this.#beside?.perform(command).catch((error: unknown) => {
+  /** Starts in queue order without blocking later commands. */
+  #startJob(command: BesideCommand): void {
+    this.#jobs?.perform(command).catch((error: unknown) => {
       if (this.closing === null) inBackground(error)
     })
   }
 
-  #makeBeside(): Beside {
+  #createJobs(): Beside {
     const [clock, disk, log] = [this.#clock, this.#disk, this.#log]
-    const { means = shadowMeans(), local } = this.#options
+    const { means: sandbox = shadowMeans(), local } = this.#options
     const { home, failures } = this
     const verify = async (release: string) => await this.#files.verifyInstalled(release)
     const emit = (event: Event): void => this.#emit(event)
-    const state = new StateWork(clock, disk, log, { ...means, home, local, verify, failures })
+    const state = new StateWork(clock, disk, log, { ...sandbox, home, local, verify, failures })
     const rehearsal = new Rehearsal(clock, disk, log, {
-      ...means,
+      ...sandbox,
       home,
       state,
       failures,
@@ -347,7 +342,7 @@ export class Machine extends Life {
     return new Beside({ rehearsal, state, discard, emit })
   }
 
-  /** Whoever writes the state now, so that it can be asked to stand still; null: nobody. */
+  /** Pauses the writes of the live process; null if none runs. */
   #freezer(): Freezer | null {
     const { live, slots } = this.#state ?? this.recovered.state
     const control = this.#processes?.control
@@ -359,9 +354,9 @@ export class Machine extends Life {
     }
   }
 
-  #take(event: LauncherEvent): void {
-    if (this.#earlyNews !== null || this.#processes === null) {
-      this.#earlyNews?.push(event)
+  #onLauncherEvent(event: LauncherEvent): void {
+    if (this.#earlyEvents !== null || this.#processes === null) {
+      this.#earlyEvents?.push(event)
       return
     }
     this.#processes.take(event)
@@ -373,17 +368,17 @@ export class Machine extends Life {
   }
 
   #launcher(): LauncherClient {
-    if (this.#client === null) throw new Error('the machine is not open')
+    if (this.#client === null) throw new Error('the deployer is not open')
     return this.#client
   }
 
-  #open(): JournalFile {
-    if (this.#journal === null) throw new Error('the machine is not open')
+  #requireJournal(): JournalFile {
+    if (this.#journal === null) throw new Error('the deployer is not open')
     return this.#journal
   }
 }
 
-/** A process that waits says so when it lacks nothing but the lock. */
+/** Whether a waiting process reports that it is ready to take over. */
 function isLoaded(event: LauncherEvent): boolean {
   if (event.what !== 'said' || event.said.tag !== 'state') return false
   return event.said.state === 'idle' || event.said.state === 'synced'

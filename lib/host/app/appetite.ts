@@ -2,13 +2,13 @@ import { readFileSync } from 'node:fs'
 import type { Clock } from '../../base/ports.ts'
 
 /**
- * From this share of its limit on, a process that ends is taken to have ended for want of memory: a
- * program that is refused memory ends by its own doing, and the system keeps no record of why.
+ * An exit above this share of the limit counts as out of memory. A process that is denied memory
+ * exits by itself, so the kernel records no cause.
  */
 const fullShare = 0.8
-const lookMsMost = 1_000
+const maxPollMs = 1_000
 
-/** Looks at what a process holds whose memory is held by `prlimit`, which tells nobody. */
+/** Polls memory use, because `prlimit` does not report when its limit is hit. */
 export class Appetite {
   readonly #clock: Clock
   readonly #pid: number
@@ -17,16 +17,16 @@ export class Appetite {
   #share = 0
   #cancel: () => void = () => undefined
 
-  /** `limit` in bytes; looks as often as its probes do, at least once a second. */
-  constructor(clock: Clock, given: { pid: number; limit: number; intervalMs: number }) {
+  /** `limit` is in bytes. Polls at the probe interval, at least once a second. */
+  constructor(clock: Clock, options: { pid: number; limit: number; intervalMs: number }) {
     this.#clock = clock
-    this.#pid = given.pid
-    this.#limit = given.limit
-    this.#everyMs = Math.min(lookMsMost, given.intervalMs)
-    this.#look()
+    this.#pid = options.pid
+    this.#limit = options.limit
+    this.#everyMs = Math.min(maxPollMs, options.intervalMs)
+    this.#poll()
   }
 
-  /** Whether it held nearly all it may when it was last looked at. */
+  /** Whether the process was near its limit at the last poll. */
   get isFull(): boolean {
     return this.#share >= fullShare
   }
@@ -35,10 +35,10 @@ export class Appetite {
     this.#cancel()
   }
 
-  #look(): void {
+  #poll(): void {
     const bytes = privateBytes(this.#pid)
     if (bytes !== null) this.#share = bytes / this.#limit
-    this.#cancel = this.#clock.after(this.#everyMs, () => this.#look())
+    this.#cancel = this.#clock.after(this.#everyMs, () => this.#poll())
   }
 }
 
@@ -48,7 +48,7 @@ function privateBytes(pid: number): number | null {
     const kib = /^VmData:\s+(\d+) kB$/m.exec(readFileSync(`/proc/${pid}/status`, 'utf8'))?.[1]
     return kib === undefined ? null : Number(kib) * 1_024
   } catch {
-    // it has just ended, which its parent tells
+    // The process has just exited; the launcher reports that.
     return null
   }
 }

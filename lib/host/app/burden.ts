@@ -2,14 +2,11 @@ import type { Clock } from '../../base/ports.ts'
 import { inBackground } from '../../base/life.ts'
 import type { Ran } from '../bounded.ts'
 
-const askMs = 60_000
-/** Before anybody could say: one on which nothing depends does not wait for long. */
-const most = 100
+const pollMs = 60_000
+/** Also the value assumed until the first answer. */
+const maxValue = 100
 
-/**
- * How much depends on an app, by the word of a program of its release: asked each minute. What is
- * no answer changes nothing.
- */
+/** Runs the release's responsibility command every minute. Invalid answers are ignored. */
 export class Burden {
   readonly #clock: Clock
   readonly #ask: () => Promise<Ran>
@@ -17,12 +14,12 @@ export class Burden {
   #stopped = false
   #cancel: () => void = () => undefined
 
-  /** `before`: what held until now, for an app that was started again. */
-  constructor(clock: Clock, ask: () => Promise<Ran>, before = most) {
+  /** `initial` carries the last value across an app restart. */
+  constructor(clock: Clock, ask: () => Promise<Ran>, initial = maxValue) {
     this.#clock = clock
     this.#ask = ask
-    this.#value = before
-    this.#look().catch(inBackground)
+    this.#value = initial
+    this.#poll().catch(inBackground)
   }
 
   /** 0 to 100. */
@@ -35,18 +32,18 @@ export class Burden {
     this.#cancel()
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     this.#value = burdenIn(await this.#ask()) ?? this.#value
     if (this.#stopped) return
-    this.#cancel = this.#clock.after(askMs, () => {
-      this.#look().catch(inBackground)
+    this.#cancel = this.#clock.after(pollMs, () => {
+      this.#poll().catch(inBackground)
     })
   }
 }
 
-/** The number in the last line of a program; null: it failed, or ended with something else. */
+/** The number on the last output line; null if the command failed or printed none. */
 export function burdenIn({ end, said }: Ran): number | null {
   const text = said.trim().split('\n').at(-1) ?? ''
-  const isWell = end.exit === 0 && !end.timedOut && !end.overflowed
-  return isWell && /^\d{1,3}$/.test(text) && Number(text) <= most ? Number(text) : null
+  const succeeded = end.exit === 0 && !end.timedOut && !end.overflowed
+  return succeeded && /^\d{1,3}$/.test(text) && Number(text) <= maxValue ? Number(text) : null
 }

@@ -9,7 +9,7 @@ const releaseMs = 10_000
 const overlapTakeoverMs = 5_000
 const resumeMs = 2_000
 
-/** A process that can be put in charge. */
+/** A process that can be made the active one. */
 export interface Chargeable {
   readonly spec: RunSpec
   readonly isHealthy: () => boolean
@@ -17,7 +17,7 @@ export interface Chargeable {
   awaited: (() => void) | null
 }
 
-/** Puts processes in charge and out of it: at level 2 by asking them, below it by their health. */
+/** Activates and deactivates processes: by request at level 2, otherwise by their health. */
 export class Charge {
   readonly #clock: Clock
   readonly #log: Log
@@ -32,7 +32,7 @@ export class Charge {
     this.#emit = emit
   }
 
-  /** Answers `primary` or `takeover-timeout`; below level 2 it is in charge once it is well. */
+  /** Emits `primary` or `takeover-timeout`. Below level 2 a healthy process is active. */
   take(slot: SlotName, verb: 'takeover' | 'resume', process: Chargeable | null): void {
     const late = (): void => this.#emit({ tag: 'takeover-timeout', slot })
     const primary = (): void => this.#emit({ tag: 'primary', slot })
@@ -60,10 +60,7 @@ export class Charge {
     if (process.isHealthy()) process.awaited()
   }
 
-  /**
-   * Answers `released` or `release-timeout`. Below level 2 only an app that shares what it has can
-   * stay beside another one.
-   */
+  /** Emits `released` or `release-timeout`. Below level 2 only an `overlap` app can be released. */
   release(slot: SlotName, process: Chargeable | null): void {
     const released = (): void => this.#emit({ tag: 'released', slot })
     const late = (): void => this.#emit({ tag: 'release-timeout', slot })

@@ -8,7 +8,7 @@ import { socketPath } from '../launcher/socket-path.ts'
 
 const answerMs = 30_000
 
-/** Answer of the launcher that is no success; `errno` is the system's word for it. */
+/** An error response from the launcher. */
 export class LauncherRefusal extends Error {
   override readonly name = 'LauncherRefusal'
   readonly errno: string
@@ -23,7 +23,7 @@ export class LauncherRefusal extends Error {
 export class LauncherClient {
   readonly #socket: Socket
   readonly #waiting = new Map<number, (answer: Record<string, unknown>) => void>()
-  #last = 0
+  #lastId = 0
   #closed = false
 
   private constructor(socket: Socket) {
@@ -31,8 +31,8 @@ export class LauncherClient {
   }
 
   /**
-   * Connects and takes control. `NOT_FOUND`-like failures are `INTERNAL`: a daemon without its
-   * launcher can do nothing. `onLost` is called once when the launcher goes.
+   * Connects and takes control. Throws `INTERNAL` if the launcher is unreachable. `onLost` is
+   * called once when the connection drops.
    */
   static async open(
     folder: string,
@@ -54,15 +54,15 @@ export class LauncherClient {
       client.#fail()
       if (wasOpen) onLost()
     })
-    onLines(socket, (value) => client.#take(value, onEvent))
+    onLines(socket, (value) => client.#onMessage(value, onEvent))
     const view = await client.request('hello', { proto: [1, 1] })
     // The launcher is our own program and of our own version range.
     return { client, view: view as unknown as LauncherView }
   }
 
-  /** One verb. Throws `LauncherRefusal` for a refusal, `TIMEOUT` without an answer in 30 s. */
+  /** Sends a request. Throws `LauncherRefusal`, or `TIMEOUT` after 30 s. */
   async request(verb: string, fields: object = {}): Promise<Record<string, unknown>> {
-    const id = ++this.#last
+    const id = ++this.#lastId
     const answer = await new Promise<Record<string, unknown>>((resolve, reject) => {
       const timer = setTimeout(() => {
         this.#waiting.delete(id)
@@ -85,7 +85,7 @@ export class LauncherClient {
     return (await this.request('list')) as unknown as LauncherView
   }
 
-  /** The process of a slot; null: nothing runs there, or the launcher goes. */
+  /** Null if the slot is empty or the launcher is stopping. */
   async pidOf(slot: SlotName): Promise<number | null> {
     try {
       return (await this.view()).slots[slot]?.pid ?? null
@@ -95,7 +95,7 @@ export class LauncherClient {
     }
   }
 
-  /** A request whose failure means no more than that the launcher goes: `onLost` tells of it. */
+  /** Sends a request without waiting. A lost launcher is reported through `onLost`. */
   tell(verb: string, fields: object = {}): void {
     this.request(verb, fields).catch((error: unknown) => {
       if (isOtaError(error, 'TIMEOUT') || error instanceof LauncherRefusal) return
@@ -109,7 +109,7 @@ export class LauncherClient {
     await Promise.resolve()
   }
 
-  #take(value: Record<string, unknown>, onEvent: (event: LauncherEvent) => void): void {
+  #onMessage(value: Record<string, unknown>, onEvent: (event: LauncherEvent) => void): void {
     const { id, ev } = value
     if (typeof id === 'number') {
       this.#waiting.get(id)?.(value)

@@ -4,19 +4,19 @@ import type { SlotName } from '../../cutover/state.ts'
 import type { Said } from '../launcher/said.ts'
 import { LauncherRefusal, type LauncherClient } from './client.ts'
 
-/** What became of a thing said to an app: `unsent` when nobody reads its stream any more. */
+/** The result of a request; `unsent` if the app no longer reads its stream. */
 export type Answer = Said | 'silence' | 'unsent'
 
 interface Waiting {
   readonly slot: SlotName
-  readonly isAnswer: (said: Said) => boolean
+  readonly isAnswer: (message: Said) => boolean
   readonly end: (answer: Answer) => void
 }
 
 export interface Question {
   /** `OTA=verb` or `OTA=verb:argument`. */
   readonly line: string
-  readonly isAnswer: (said: Said) => boolean
+  readonly isAnswer: (message: Said) => boolean
   readonly timeoutMs: number
 }
 
@@ -35,7 +35,7 @@ export class AppControl {
     this.#client = client
   }
 
-  /** Says a line and waits for the first answer that is one; a later question ends this one. */
+  /** Sends a line and waits for the first matching message. */
   async ask(slot: SlotName, { line, isAnswer, timeoutMs }: Question): Promise<Answer> {
     return await new Promise((resolve) => {
       const cancel = this.#clock.after(timeoutMs, () => waiting.end('silence'))
@@ -56,19 +56,19 @@ export class AppControl {
     })
   }
 
-  /** What an app said; ends the questions it answers. */
-  take(slot: SlotName, said: Said): void {
+  /** Resolves the pending requests that a message answers. */
+  take(slot: SlotName, message: Said): void {
     for (const waiting of this.#waiting) {
-      if (waiting.slot === slot && waiting.isAnswer(said)) waiting.end(said)
+      if (waiting.slot === slot && waiting.isAnswer(message)) waiting.end(message)
     }
   }
 
-  /** Its stream is closed, or it is gone: nothing it was asked will be answered. */
+  /** Fails the pending requests of a slot whose stream or process is gone. */
   lost(slot: SlotName): void {
     for (const waiting of this.#waiting) if (waiting.slot === slot) waiting.end('unsent')
   }
 
-  /** Asks the app to keep its files still for a moment; it goes on by itself after a second. */
+  /** Asks the app to pause its writes. It resumes by itself after a second. */
   async freeze(slot: SlotName): Promise<boolean> {
     const isAnswer = isState('frozen')
     const answer = await this.ask(slot, { line: 'OTA=freeze', isAnswer, timeoutMs: frozenMs })
@@ -79,31 +79,31 @@ export class AppControl {
     await this.#send(slot, 'OTA=thaw')
   }
 
-  /** New parameters in a folder: null when they are in use, else why not; in 10 s. */
+  /** Applies new parameters. Returns the failure reason, or null. */
   async params(slot: SlotName, folder: string): Promise<string | null> {
     const isAnswer = isTag('params')
     const line = `OTA=params:${folder}`
-    return reasonIn(await this.ask(slot, { line, isAnswer, timeoutMs: paramsMs }))
+    return failureReason(await this.ask(slot, { line, isAnswer, timeoutMs: paramsMs }))
   }
 
-  /** Has the app start parts of itself anew: null when they run, else why not. */
+  /** Restarts parts of the app. Returns the failure reason, or null. */
   async restart(
     slot: SlotName,
     parts: readonly string[],
     timeoutMs: number
   ): Promise<string | null> {
     const line = `OTA=restart:${parts.join(',')}`
-    return reasonIn(await this.ask(slot, { line, isAnswer: isTag('restarted'), timeoutMs }))
+    return failureReason(await this.ask(slot, { line, isAnswer: isTag('restarted'), timeoutMs }))
   }
 
-  /** The app's own check of itself: null when it is well, else why not. */
+  /** Runs the app's self-check. Returns the failure reason, or null. */
   async check(slot: SlotName): Promise<string | null> {
     const isAnswer = isTag('health')
     const line = 'OTA=shadow-check'
-    return reasonIn(await this.ask(slot, { line, isAnswer, timeoutMs: checkMs }))
+    return failureReason(await this.ask(slot, { line, isAnswer, timeoutMs: checkMs }))
   }
 
-  /** Says what needs no answer; false: nobody reads it, or the launcher goes. */
+  /** Sends a line that needs no answer. Returns false if it was not delivered. */
   async tell(slot: SlotName, line: string): Promise<boolean> {
     try {
       return await this.#send(slot, line)
@@ -123,16 +123,16 @@ export class AppControl {
   }
 }
 
-/** Whether an app says that it is in this state. */
-export function isState(state: (Said & { tag: 'state' })['state']): (said: Said) => boolean {
-  return (said) => said.tag === 'state' && said.state === state
+/** Matches a message that reports this state. */
+export function isState(state: (Said & { tag: 'state' })['state']): (message: Said) => boolean {
+  return (message) => message.tag === 'state' && message.state === state
 }
 
-function isTag(tag: Said['tag']): (said: Said) => boolean {
-  return (said) => said.tag === tag
+function isTag(tag: Said['tag']): (message: Said) => boolean {
+  return (message) => message.tag === tag
 }
 
-function reasonIn(answer: Answer): string | null {
+function failureReason(answer: Answer): string | null {
   if (answer === 'silence') return 'no answer'
   if (answer === 'unsent') return 'it reads no control stream'
   return 'reason' in answer ? answer.reason : 'no answer'

@@ -1,8 +1,9 @@
+/** Builds the command line and environment of an app process. */
 import { dirname } from 'node:path'
 import type { SpawnOrder } from '../launcher/config.ts'
 import type { RunSpec } from './runspec.ts'
 
-/** What a start line may name. */
+/** The paths that placeholders in a start command can refer to. */
 export interface Places {
   readonly tree: string
   readonly state: string
@@ -14,9 +15,9 @@ export interface Places {
   readonly nodeFolder?: string
 }
 
-/** What the launcher is asked to start. */
-export function spawnOrder(spec: RunSpec, gen: string, places: Places): SpawnOrder {
-  const fill = filler(places)
+/** The spawn request for the launcher. */
+export function spawnOrder(spec: RunSpec, gen: string, paths: Places): SpawnOrder {
+  const fill = filler(paths)
   const versions = spec.listen.flatMap(({ name, proxyProtocol }) =>
     proxyProtocol === undefined ? [] : [[name, proxyProtocol] as const]
   )
@@ -24,48 +25,48 @@ export function spawnOrder(spec: RunSpec, gen: string, places: Places): SpawnOrd
     release: spec.release,
     gen,
     argv: spec.argv.map(fill),
-    env: { ...environment(places, spec), ...filled(spec.env, fill) },
-    cwd: places.tree,
+    env: { ...environment(paths, spec), ...expandEnv(spec.env, fill) },
+    cwd: paths.tree,
     ports: spec.proxy ? spec.listen.map(({ name }) => name) : [],
     ...(versions.length > 0 && { proxyProtocol: Object.fromEntries(versions) }),
     signal: spec.signal
   }
 }
 
-/** An allow-list; nothing of the daemon's own environment but language and zone passes. */
+/** Only `LANG` and `TZ` are inherited from the daemon's environment. */
 export function environment(
-  places: Places,
+  paths: Places,
   { release, params }: Pick<RunSpec, 'release' | 'params'>
 ): Readonly<Record<string, string>> {
   const { LANG, TZ } = process.env
   const path = '/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin'
   return {
-    // The Node that runs us comes first: `node` in a start line is found however we were installed.
-    PATH: `${places.nodeFolder ?? dirname(process.execPath)}:${path}`,
-    HOME: places.state,
-    TMPDIR: places.tmp,
+    // The daemon's Node comes first, so `node` is found however it was installed.
+    PATH: `${paths.nodeFolder ?? dirname(process.execPath)}:${path}`,
+    HOME: paths.state,
+    TMPDIR: paths.tmp,
     // Root could write bytecode into the read-only release folder.
     PYTHONDONTWRITEBYTECODE: '1',
     OTA_PROTO: '1',
     OTA_MODE: 'live',
     OTA_RELEASE: release,
-    OTA_STATE_DIR: places.state,
-    OTA_ERAS: `${dirname(places.config)}/eras`,
-    ...(params ? { OTA_PARAMS_FILE: places.params } : {}),
+    OTA_STATE_DIR: paths.state,
+    OTA_ERAS: `${dirname(paths.config)}/eras`,
+    ...(params ? { OTA_PARAMS_FILE: paths.params } : {}),
     ...(LANG === undefined ? {} : { LANG }),
     ...(TZ === undefined ? {} : { TZ })
   }
 }
 
-export function filler(places: Places): (text: string) => string {
-  const words = new Map<string, string>(Object.entries(places))
+export function filler(paths: Places): (text: string) => string {
+  const values = new Map<string, string>(Object.entries(paths))
   return (text) =>
-    text.replace(/(\$?)\{([a-z]+)\}/g, (all, dollar: string, word: string) =>
-      dollar === '' ? (words.get(word) ?? all) : all
+    text.replace(/(\$?)\{([a-z]+)\}/g, (all, dollar: string, name: string) =>
+      dollar === '' ? (values.get(name) ?? all) : all
     )
 }
 
-function filled(
+function expandEnv(
   env: Readonly<Record<string, string>>,
   fill: (text: string) => string
 ): Readonly<Record<string, string>> {

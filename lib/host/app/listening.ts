@@ -5,11 +5,11 @@ import { LauncherRefusal, type LauncherClient } from './client.ts'
 import { local } from './running.ts'
 import type { RunSpec } from './runspec.ts'
 
-/** What the launcher listens on for the app, and the addresses that came of it. */
+/** Manages the addresses that the launcher listens on for the app. */
 export class Listening {
   readonly #client: Pick<LauncherClient, 'request'>
   readonly #log: Log
-  /** By the name of the listen entry; a port of 0 is a real one here. */
+  /** Bound addresses by listen name, with port 0 resolved. */
   readonly #addresses = new Map<string, string>()
 
   constructor(client: Pick<LauncherClient, 'request'>, log: Log) {
@@ -17,7 +17,7 @@ export class Listening {
     this.#log = log
   }
 
-  /** Takes over what the launcher listens on already. */
+  /** Records the launcher's existing listeners. */
   adopt(listens: Readonly<Record<string, string>>): void {
     for (const [name, address] of Object.entries(listens)) this.#addresses.set(name, address)
   }
@@ -26,14 +26,14 @@ export class Listening {
   async open(spec: RunSpec): Promise<void> {
     const how: Serving = spec.passes ? 'pass' : spec.hold ? 'hold' : 'relay'
     if (!spec.proxy && !spec.passes) {
-      // It binds them by itself: nobody else may hold them.
+      // The app binds these itself, so the launcher must release them.
       for (const { name } of spec.listen) await this.#client.request('unlisten', { name })
       return
     }
-    if (spec.listen.some((one) => one.proxyProtocol !== undefined)) await this.#checkProxyProtocol()
+    if (spec.listen.some((entry) => entry.proxyProtocol !== undefined)) await this.#checkProxyProtocol()
     for (const { name, address, proxyProtocol } of spec.listen) {
-      const asked = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
-      const answer = await this.#client.request('listen', asked)
+      const request = { name, addr: address, how, waitMs: spec.maxPauseMs ?? 0 }
+      const answer = await this.#client.request('listen', request)
       const bound = String(answer['addr'])
       this.#addresses.set(name, bound)
       this.#log('listening', { name, address: bound })
@@ -52,15 +52,15 @@ export class Listening {
     throw new LauncherRefusal(message, 'ENOTSUP')
   }
 
-  /** Where a process itself can be asked, by listen entry; `ports`: those it was given. */
+  /** The probe address of each listen entry, given the process's private `ports`. */
   addressesOf(
     { listen, passes }: RunSpec,
     ports: Readonly<Record<string, number>>
   ): Readonly<Record<string, string>> {
     const addresses = listen.map(({ name, address }) => {
       const port = ports[name]
-      const held = passes ? (this.#addresses.get(name) ?? address) : address
-      return [name, port === undefined ? local(held) : `127.0.0.1:${port}`] as const
+      const bound = passes ? (this.#addresses.get(name) ?? address) : address
+      return [name, port === undefined ? local(bound) : `127.0.0.1:${port}`] as const
     })
     return Object.fromEntries(addresses)
   }

@@ -1,3 +1,4 @@
+/** Resolves, writes and compares the parameters of installed releases. */
 import { join } from 'node:path'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -17,39 +18,38 @@ import { readOtaJson } from './runspec.ts'
 
 const paramsMode = 0o444
 
-/** A release that lies in the home, and what runs before it; null: nothing does. */
-interface Coming {
+/** An installed release and its predecessor, if any. */
+interface Incoming {
   readonly release: string
   readonly ota: OtaJson
   readonly from: string | null
 }
 
 /**
- * Parameters that a release brings: those its tree names, else those in force under `from`. Throws
- * `BAD_TREE` with the path for a value against the schema, and `NOT_ELIGIBLE` where what is in
- * force does not fit a release that names nothing else.
+ * The release's own parameters, or else those inherited from `from`. Throws `BAD_TREE` for a value
+ * that violates the schema, and `NOT_ELIGIBLE` if inherited values do not fit.
  */
 export async function comingParams(
   disk: Disk,
   home: Home,
-  { release, ota, from }: Coming
+  { release, ota, from }: Incoming
 ): Promise<ParamValues> {
   const own = await ownParams(disk, home.tree(release))
-  return own === null ? await kept(disk, home, { ota, from }) : decodeParams(own, ota.params)
+  return own === null ? await inheritedParams(disk, home, { ota, from }) : decodeParams(own, ota.params)
 }
 
-/** Makes the file from which an app reads its parameters. Throws as `comingParams`. */
-export async function layParams(disk: Disk, home: Home, coming: Coming): Promise<void> {
-  const { release, ota } = coming
+/** Writes the file that the app reads its parameters from. Throws like `resolveParams`. */
+export async function layParams(disk: Disk, home: Home, incoming: Incoming): Promise<void> {
+  const { release, ota } = incoming
   if (ota.params.size === 0) return
-  const values = await comingParams(disk, home, coming)
+  const values = await comingParams(disk, home, incoming)
   const path = home.params(release)
   await disk.writeDurable(path, encodeParams(values))
   // The app may run as another user.
   await disk.chmod(path, paramsMode)
 }
 
-/** Parameters in force under an installed release; null: it takes none, or is not here. */
+/** The effective parameters; null if the release takes none or is not installed. */
 export async function paramsOf(
   disk: Disk,
   home: Home,
@@ -62,13 +62,12 @@ export async function paramsOf(
   return params.size === 0 ? null : keepParams(bytes, params)
 }
 
-/** Two installed releases, in the order in which one follows the other. */
 interface Change {
   readonly from: string
   readonly to: string
 }
 
-/** What must start anew for the parameters that change between two releases of one program. */
+/** Which parts of the app must restart for the changed parameters. */
 export async function restartForParams(
   disk: Disk,
   home: Home,
@@ -90,22 +89,22 @@ export async function isSameCode(disk: Disk, home: Home, { from, to }: Change): 
 
 async function ownParams(disk: Disk, tree: string): Promise<Uint8Array | null> {
   const path = join(tree, 'params.json')
-  // Signers are shown the file of that name: a link is none.
+  // Signers review the file of this name, so a symlink does not count.
   return (await disk.stat(path))?.type === 'file' ? await disk.read(path) : null
 }
 
-async function kept(
+async function inheritedParams(
   disk: Disk,
   home: Home,
   { ota, from }: { readonly ota: OtaJson; readonly from: string | null }
 ): Promise<ParamValues> {
-  const held = from === null ? null : await disk.read(home.params(from))
+  const stored = from === null ? null : await disk.read(home.params(from))
   try {
-    return keepParams(held, ota.params)
+    return keepParams(stored, ota.params)
   } catch (error) {
     if (!isOtaError(error, 'BAD_TREE')) throw error
     throw new OtaError('NOT_ELIGIBLE', `parameters in force do not fit: ${error.message}`, {
-      hint: 'a release that names them in its params.json may go on from here'
+      hint: 'publish a release that sets them in its params.json'
     })
   }
 }

@@ -1,3 +1,4 @@
+/** Runs a single health probe: HTTP, TCP, command or uptime. */
 import { connect, type Socket } from 'node:net'
 import { unreachable } from '../../base/assert.ts'
 import type { Clock } from '../../base/ports.ts'
@@ -13,7 +14,7 @@ export interface Probed {
   /** `host:port` of each listen entry, the app's own. */
   readonly addresses: Readonly<Record<string, string>>
   readonly startedMs: number
-  /** Who runs the commands that ask; left out: we do, where we have no rights. */
+  /** Runs command probes as the app user. Omitted in a jail, which is already unprivileged. */
   readonly programs?: Pick<AppPrograms, 'run'>
 }
 

@@ -5,53 +5,53 @@ import type { RunSpec } from './runspec.ts'
 
 export type ProbeNews = 'healthy' | 'unhealthy' | 'start-timeout'
 
-const startLookMs = 100
+const startPollMs = 100
 const answerMsMax = 5_000
 const notReady = 'the app has not reported that it is ready'
 
-/** What an app says of itself beside its probes; read at each look. */
+/** App-reported state that is combined with the probes on every poll. */
 export interface Gate {
-  /** It said that it can serve, or says no such thing ever. */
+  /** The app has reported readiness, or does not use the control stream. */
   readonly isReady: boolean
-  /** It says of itself that it is not well. */
+  /** The app reports itself unhealthy. */
   readonly isBad: boolean
-  /** It accepts at its addresses: before that another one would answer for it there. */
+  /** The app accepts connections. Until then another process would answer its probes. */
   readonly isOpen: boolean
-  /** Good looks in a row before it is called healthy: others accept on its socket too. */
+  /** Consecutive passes required; more than one when the socket is shared. */
   readonly looks: number
 }
 
 const openGate: Gate = { isReady: true, isBad: false, isOpen: true, looks: 1 }
 
 /**
- * Asks one process again and again, and says only what changed: first healthy, or not healthy in
- * time; bad for `badForMs` without a break; healthy again.
+ * Probes a process repeatedly and reports only changes: healthy, start timeout, or unhealthy for
+ * `badForMs` without a break.
  */
 export class Prober {
   readonly #clock: Clock
   readonly #spec: RunSpec
-  readonly #at: Probed
-  readonly #news: (news: ProbeNews) => void
+  readonly #target: Probed
+  readonly #onChange: (news: ProbeNews) => void
   #state: 'starting' | 'late' | 'healthy' | 'bad' = 'starting'
   #badSinceMs: number | null = null
   readonly #gate: () => Gate
   #cancel: () => void = () => undefined
-  #looking = false
-  #goodLooks = 0
+  #polling = false
+  #passes = 0
   #stopped = false
   #failure: string | null = null
 
   constructor(
     clock: Clock,
     spec: RunSpec,
-    at: Probed & { readonly gate?: () => Gate },
+    target: Probed & { readonly gate?: () => Gate },
     news: (news: ProbeNews) => void
   ) {
     this.#clock = clock
     this.#spec = spec
-    this.#at = at
-    this.#gate = at.gate ?? (() => openGate)
-    this.#news = news
+    this.#target = target
+    this.#gate = target.gate ?? (() => openGate)
+    this.#onChange = news
   }
 
   get isHealthy(): boolean {
@@ -63,15 +63,15 @@ export class Prober {
     return this.#failure
   }
 
-  /** The app said something: looks at once instead of at the next time. */
+  /** Probes now instead of at the next interval. */
   nudge(): void {
-    if (this.#looking || this.#stopped) return
+    if (this.#polling || this.#stopped) return
     this.#cancel()
     this.start()
   }
 
   start(): void {
-    this.#look().catch(inBackground)
+    this.#poll().catch(inBackground)
   }
 
   stop(): void {
@@ -79,28 +79,28 @@ export class Prober {
     this.#cancel()
   }
 
-  async #look(): Promise<void> {
+  async #poll(): Promise<void> {
     const { probes, intervalMs } = this.#spec
     const timeoutMs = Math.min(answerMsMax, Math.max(1_000, intervalMs))
-    this.#looking = true
+    this.#polling = true
     const { isReady, isOpen } = this.#gate()
     const asked = probes.filter(({ tag }) => isOpen || tag === 'alive' || tag === 'command')
     const failures = await Promise.all(
       asked.map(async (probe) =>
-        isReady ? await probeFailure(this.#clock, probe, this.#at, timeoutMs) : notReady
+        isReady ? await probeFailure(this.#clock, probe, this.#target, timeoutMs) : notReady
       )
     )
-    this.#looking = false
+    this.#polling = false
     if (this.#stopped) return
     const gate = this.#gate()
     this.#failure = gate.isReady ? (failures.find((one) => one !== null) ?? null) : notReady
-    const isWell = !gate.isBad && this.#failure === null
-    this.#goodLooks = isWell ? this.#goodLooks + 1 : 0
-    if (!isWell || this.#state !== 'starting' || this.#goodLooks >= gate.looks) this.#judge(isWell)
-    // The news may have ended this very prober.
+    const passed = !gate.isBad && this.#failure === null
+    this.#passes = passed ? this.#passes + 1 : 0
+    if (!passed || this.#state !== 'starting' || this.#passes >= gate.looks) this.#update(passed)
+    // The listener may have stopped this monitor.
     if (this.#isStopped()) return
     const quick = this.#state === 'starting' || this.#state === 'late'
-    this.#cancel = this.#clock.after(quick ? Math.min(startLookMs, intervalMs) : intervalMs, () =>
+    this.#cancel = this.#clock.after(quick ? Math.min(startPollMs, intervalMs) : intervalMs, () =>
       this.start()
     )
   }
@@ -109,25 +109,25 @@ export class Prober {
     return this.#stopped
   }
 
-  #judge(isWell: boolean): void {
+  #update(passed: boolean): void {
     const nowMs = this.#clock.steadyMs()
-    if (isWell) {
+    if (passed) {
       this.#badSinceMs = null
-      if (this.#state !== 'healthy') this.#turn('healthy', 'healthy')
+      if (this.#state !== 'healthy') this.#transition('healthy', 'healthy')
       return
     }
     if (this.#state === 'starting') {
-      const late = nowMs - this.#at.startedMs >= this.#spec.startTimeoutMs
-      if (late) this.#turn('late', 'start-timeout')
+      const late = nowMs - this.#target.startedMs >= this.#spec.startTimeoutMs
+      if (late) this.#transition('late', 'start-timeout')
       return
     }
     this.#badSinceMs ??= nowMs
     const isBad = nowMs - this.#badSinceMs >= this.#spec.badForMs
-    if (this.#state === 'healthy' && isBad) this.#turn('bad', 'unhealthy')
+    if (this.#state === 'healthy' && isBad) this.#transition('bad', 'unhealthy')
   }
 
-  #turn(state: 'late' | 'healthy' | 'bad', news: ProbeNews): void {
+  #transition(state: 'late' | 'healthy' | 'bad', news: ProbeNews): void {
     this.#state = state
-    this.#news(news)
+    this.#onChange(news)
   }
 }

@@ -44,7 +44,7 @@ export type ProcessCommand =
       }
     >
 
-const burdenMs = 10_000
+const responsibilityTimeoutMs = 10_000
 
 export interface ProcessPorts {
   readonly home: Home
@@ -52,11 +52,11 @@ export interface ProcessPorts {
   readonly failures?: FailureRecorder
   readonly emit: (event: Event) => void
   readonly verify: (release: string) => Promise<Reason | null>
-  /** Before a release that stays is started again: a changed configuration counts from then on. */
+  /** Applies the current configuration before a committed release restarts. */
   readonly meet?: (release: string) => Promise<void>
-  /** Whom the app runs as; left out: as ourselves. */
+  /** Defaults to the daemon's user. */
   readonly user?: AppUser | null
-  /** Hears every number an app reports of itself. */
+  /** Receives every metric that the app reports. */
   readonly read?: MetricListener | undefined
 }
 
@@ -66,59 +66,59 @@ export type MetricListener = (reading: {
   readonly value: number
 }) => void
 
-/** Commands that end in processes, and what processes do, told as events. */
+/** Executes the process commands of a cutover and turns process changes into events. */
 export class Processes {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #at: ProcessPorts
+  readonly #deps: ProcessPorts
   readonly #failures: AppFailures
-  readonly #charge: Charge
-  readonly #teller: Teller
+  readonly #activator: Charge
+  readonly #paramsUpdater: Teller
   readonly #programs: AppPrograms
-  readonly #listening: Listening
+  readonly #listeners: Listening
   readonly #running: Record<SlotName, Running | null> = { a: null, b: null }
   /** Talks with apps of level 2. */
   readonly control: AppControl
 
-  constructor(clock: Clock, disk: Disk, log: Log, at: ProcessPorts) {
+  constructor(clock: Clock, disk: Disk, log: Log, deps: ProcessPorts) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
-    this.#at = at
-    this.#failures = new AppFailures(disk, at)
-    this.control = new AppControl(clock, at.client)
-    this.#programs = new AppPrograms(at.user ?? null)
-    this.#listening = new Listening(at.client, log)
-    this.#charge = new Charge(clock, log, this.control, at.emit)
-    this.#teller = new Teller(clock, disk, log, {
-      ...at,
+    this.#deps = deps
+    this.#failures = new AppFailures(disk, deps)
+    this.control = new AppControl(clock, deps.client)
+    this.#programs = new AppPrograms(deps.user ?? null)
+    this.#listeners = new Listening(deps.client, log)
+    this.#activator = new Charge(clock, log, this.control, deps.emit)
+    this.#paramsUpdater = new Teller(clock, disk, log, {
+      ...deps,
       control: this.control,
       running: (slot) => this.#running[slot],
       orderOf: (spec, gen) => this.#orderOf(spec, gen, 'live')
     })
   }
 
-  /** Takes over what the launcher runs already. */
+  /** Adopts the processes that the launcher already runs. */
   async adopt(view: LauncherView): Promise<void> {
-    this.#listening.adopt(view.listens)
+    this.#listeners.adopt(view.listens)
     for (const name of ['a', 'b'] as const) {
       const slot = view.slots[name]
       if (slot === null || slot.status === 'down') continue
-      this.#find(name, slot, await readRunSpec(this.#disk, this.#at.home.runSpec(slot.release)))
+      this.#track(name, slot, await readRunSpec(this.#disk, this.#deps.home.runSpec(slot.release)))
     }
   }
 
-  /** A process that an earlier daemon had started, or was about to. */
-  #find(name: SlotName, slot: SlotView, spec: RunSpec): void {
+  /** Tracks a process started by an earlier daemon. */
+  #track(name: SlotName, slot: SlotView, spec: RunSpec): void {
     const word = slot.word ?? silence
     this.#running[name] = newRunning(spec, slot.gen, { word, waits: !slot.live })
     if (slot.status === 'up') this.#probe(name, slot.ports)
-    if (slot.pid !== null) this.#watchAppetite(name, slot.pid)
+    if (slot.pid !== null) this.#monitorMemory(name, slot.pid)
   }
 
   async perform(command: ProcessCommand): Promise<void> {
-    const { client } = this.#at
+    const { client } = this.#deps
     switch (command.tag) {
       case 'start':
         await this.#start(command)
@@ -129,7 +129,7 @@ export class Processes {
         break
       }
       case 'route':
-        // What comes after it may count on nothing being on its way any more.
+        // Later commands rely on no request being in flight.
         if (command.slot === null) await this.#hold()
         else client.tell('route', { slot: command.slot })
         break
@@ -144,40 +144,40 @@ export class Processes {
         break
       case 'takeover':
       case 'resume':
-        this.#takeCharge(command.slot, command.tag)
+        this.#activate(command.slot, command.tag)
         break
       case 'release':
-        this.#charge.release(command.slot, this.#running[command.slot])
+        this.#activator.release(command.slot, this.#running[command.slot])
         break
       case 'tell':
-        this.#teller.tell(command)
+        this.#paramsUpdater.tell(command)
         break
       default:
         unreachable(command)
     }
   }
 
-  /** How much depends on a process right now, 0 to 100; 0 where nobody has said. */
+  /** The responsibility of a process, 0 to 100; 0 if unknown. */
   responsibilityOf(slot: SlotName): number {
     const running = this.#running[slot]
-    const said = running?.spec.responsibility ?? 0
-    if (typeof said === 'number') return said
-    return (said === 'app' ? running?.word.priority : running?.burden?.value) ?? 0
+    const source = running?.spec.responsibility ?? 0
+    if (typeof source === 'number') return source
+    return (source === 'app' ? running?.word.priority : running?.burden?.value) ?? 0
   }
 
-  /** An event of the launcher, in words of the upgrade machine. */
+  /** Translates a launcher event into cutover events. */
   take(event: LauncherEvent): void {
     const { slot } = event
     this.#failures.onLauncherEvent(event, this.#running[slot])
     switch (event.what) {
       case 'started':
-        this.#forget(slot)
+        this.#resetReport(slot)
         this.#probe(slot, event.ports)
-        this.#watchAppetite(slot, event.pid)
+        this.#monitorMemory(slot, event.pid)
         break
       case 'spawn-failed':
         this.#stopProbing(slot)
-        this.#at.emit({ tag: 'start-failed', slot, reason: this.#spawnReason(slot, event.errno) })
+        this.#deps.emit({ tag: 'start-failed', slot, reason: this.#spawnReason(slot, event.errno) })
         break
       case 'exited':
         this.#exited(event)
@@ -187,17 +187,17 @@ export class Processes {
         this.control.lost(slot)
         this.#running[slot] = null
         this.#log('app-ended', { slot, lost: event.lost })
-        this.#at.emit({ tag: 'ended', slot })
+        this.#deps.emit({ tag: 'ended', slot })
         break
       case 'took-back':
         this.#log('took-back', { slot, to: event.to })
         break
       case 'said':
-        this.#heard(slot, event.said)
+        this.#onAppMessage(slot, event.said)
         break
       case 'watchdog':
         this.#log('watchdog-missed', { slot })
-        this.#at.emit({ tag: 'watchdog', slot })
+        this.#deps.emit({ tag: 'watchdog', slot })
         break
       case 'stream-closed':
         this.#log('control-stream-closed', { slot })
@@ -209,19 +209,18 @@ export class Processes {
   }
 
   close(): void {
-    this.#charge.close()
-    this.#teller.close()
+    this.#activator.close()
+    this.#paramsUpdater.close()
     this.control.close()
     this.#stopProbing('a')
     this.#stopProbing('b')
   }
 
-  /** A process that just began has said nothing yet. */
-  #forget(slot: SlotName): void {
+  #resetReport(slot: SlotName): void {
     const running = this.#running[slot]
     if (running === null) return
     running.word = silence
-    // Started again by the launcher, it is put in charge at once if it ever was.
+    // After a restart the launcher reactivates a process that was active.
     running.isPrimary = isPrimary(running.spec, silence)
   }
 
@@ -231,12 +230,12 @@ export class Processes {
     this.#stopProbing(slot)
     this.control.lost(slot)
     this.#log('app-exited', { slot, code, signal, restarting, oom, isFull })
-    if (oom === 'own' || isFull) this.#at.emit({ tag: 'over-limit', slot })
-    else if (oom === 'machine') this.#at.emit({ tag: 'starved', slot })
-    this.#at.emit({ tag: 'exited', slot, restarting })
+    if (oom === 'own' || isFull) this.#deps.emit({ tag: 'over-limit', slot })
+    else if (oom === 'machine') this.#deps.emit({ tag: 'starved', slot })
+    this.#deps.emit({ tag: 'exited', slot, restarting })
   }
 
-  #watchAppetite(slot: SlotName, pid: number): void {
+  #monitorMemory(slot: SlotName, pid: number): void {
     const running = this.#running[slot]
     const limit = running?.spec.limits.memory ?? null
     if (running === null || limit === null) return
@@ -244,65 +243,65 @@ export class Processes {
     running.appetite = new Appetite(this.#clock, { pid, limit, intervalMs })
   }
 
-  #heard(slot: SlotName, said: Said): void {
+  #onAppMessage(slot: SlotName, message: Said): void {
     const running = this.#running[slot]
     if (running === null) return
-    running.word = heard(running.word, said)
-    if (said.tag === 'metric') {
-      const { name, value } = said
-      this.#at.read?.({ release: running.spec.release, name, value })
+    running.word = heard(running.word, message)
+    if (message.tag === 'metric') {
+      const { name, value } = message
+      this.#deps.read?.({ release: running.spec.release, name, value })
       return
     }
-    if (said.tag === 'state') running.isPrimary = isPrimary(running.spec, running.word)
-    this.control.take(slot, said)
+    if (message.tag === 'state') running.isPrimary = isPrimary(running.spec, running.word)
+    this.control.take(slot, message)
     running.prober?.nudge()
   }
 
   async #hold(): Promise<void> {
     try {
-      await this.#at.client.request('route', { slot: null })
+      await this.#deps.client.request('route', { slot: null })
     } catch (error) {
-      // The launcher goes, which `onLost` tells of; or it is late, and the hand-over goes on.
+      // `onLost` reports a lost launcher; after a timeout the hand-over continues.
       if (!(error instanceof LauncherRefusal) && !isOtaError(error, 'TIMEOUT')) throw error
     }
   }
 
-  #takeCharge(slot: SlotName, verb: 'takeover' | 'resume'): void {
+  #activate(slot: SlotName, verb: 'takeover' | 'resume'): void {
     const taken = this.#running[slot]
     if (taken !== null) taken.waits = false
-    this.#charge.take(slot, verb, taken)
+    this.#activator.take(slot, verb, taken)
   }
 
   async #start(command: ProcessCommand & { tag: 'start' }): Promise<void> {
     const { slot, release, gen, restart, mode } = command
-    const fail = (reason: Reason): void => this.#at.emit({ tag: 'start-failed', slot, reason })
+    const fail = (reason: Reason): void => this.#deps.emit({ tag: 'start-failed', slot, reason })
     // Hashed again before the first start of a release on trial.
-    const broken = restart ? null : await this.#at.verify(release)
+    const broken = restart ? null : await this.#deps.verify(release)
     if (broken !== null) {
       fail(broken)
       return
     }
     try {
-      if (restart) await this.#at.meet?.(release)
-      else this.#at.failures?.clear(release)
-      const spec = await readRunSpec(this.#disk, this.#at.home.runSpec(release))
+      if (restart) await this.#deps.meet?.(release)
+      else this.#deps.failures?.clear(release)
+      const spec = await readRunSpec(this.#disk, this.#deps.home.runSpec(release))
       this.#running[slot] = newRunning(spec, gen, { waits: mode === 'wait' })
-      await this.#listening.open(spec)
+      await this.#listeners.open(spec)
       const { lingerMs, drainMaxMs } = spec
       const graceMs = shutdownGraceOf(spec)
-      this.#at.client.tell('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
+      this.#deps.client.tell('manners', { drain: { lingerMs, drainMaxMs }, graceMs })
       const run = this.#orderOf(spec, gen, mode)
-      await this.#at.client.request('spawn', { slot, run, restart })
+      await this.#deps.client.request('spawn', { slot, run, restart })
       if (this.#running[slot]?.prober !== null) return
-      // No news of it: it ran already, and they went to the daemon before us.
-      const { slots } = await this.#at.client.view()
-      if (slots[slot]?.status === 'up') this.#find(slot, slots[slot], spec)
+      // No `started` event: the process already ran, and an earlier daemon got the event.
+      const { slots } = await this.#deps.client.view()
+      if (slots[slot]?.status === 'up') this.#track(slot, slots[slot], spec)
     } catch (error) {
       const reason = reasonOf(error)
       if (reason !== null) fail(reason)
       if (reason !== null) return
       if (!(error instanceof LauncherRefusal)) throw error
-      // The launcher went, and this process is about to follow: that is nobody's failure.
+      // The launcher is gone and the daemon is about to exit; the release is not at fault.
       if (error.errno === 'EPIPE') return
       this.#failures.onStartError(release, error)
       this.#log('start-refused', { slot, errno: error.errno, message: error.message })
@@ -315,18 +314,17 @@ export class Processes {
     const { level, watchdogMs, limits, hold, passes, listen, release } = spec
     const sockets = passes ? listen.map(({ name, spares }) => ({ name, spares })) : []
     const pass = { level, mode, sockets, watchdogMs }
-    const order = spawnOrder(spec, gen, this.#at.home.places(release, gen))
+    const order = spawnOrder(spec, gen, this.#deps.home.places(release, gen))
     return { ...order, hold, pass, limits }
   }
 
   #end(slot: SlotName, drain: boolean): void {
     const spec = this.#running[slot]?.spec
-    // What is being ended is no longer asked how it is.
     this.#stopProbing(slot)
     const { lingerMs, drainMaxMs } = spec ?? usualManners
     const graceMs = drain ? graceOf(spec ?? usualManners) : rollbackGraceOf(this.#running[slot])
     const limits = { lingerMs, drainMaxMs, stallMaxMs: spec?.stallMaxMs }
-    this.#at.client.tell('end', { slot, drain: drain ? limits : null, graceMs })
+    this.#deps.client.tell('end', { slot, drain: drain ? limits : null, graceMs })
   }
 
   #probe(slot: SlotName, ports: Readonly<Record<string, number>>): void {
@@ -334,18 +332,18 @@ export class Processes {
     if (running === null) return
     this.#stopProbing(slot)
     const { spec, gen } = running
-    const places = this.#at.home.places(spec.release, gen)
+    const places = this.#deps.home.places(spec.release, gen)
     const fill = filler(places)
     const [first] = spec.listen
     const port = first === undefined ? undefined : ports[first.name]
-    const at = {
+    const target = {
       cwd: places.tree,
       env: {
         ...environment(places, spec),
         ...spec.env,
         ...(port === undefined ? {} : { PORT: String(port) })
       },
-      addresses: this.#listening.addressesOf(spec, ports),
+      addresses: this.#listeners.addressesOf(spec, ports),
       startedMs: this.#clock.steadyMs(),
       programs: this.#programs
     }
@@ -355,16 +353,16 @@ export class Processes {
         : probe
     )
     const gate = () => gateOf(running)
-    running.prober = new Prober(this.#clock, { ...spec, probes }, { ...at, gate }, (tag) => {
+    running.prober = new Prober(this.#clock, { ...spec, probes }, { ...target, gate }, (tag) => {
       this.#failures.onProbe(slot, tag, running)
-      this.#at.emit({ tag, slot })
+      this.#deps.emit({ tag, slot })
       running.wasHealthy ||= tag === 'healthy'
       if (tag === 'healthy') running.awaited?.()
     })
     running.prober.start()
     const { responsibility } = spec
     if (typeof responsibility === 'object') {
-      const bounds = { cwd: at.cwd, env: at.env, timeMs: burdenMs }
+      const bounds = { cwd: target.cwd, env: target.env, timeMs: responsibilityTimeoutMs }
       const ask = async () => await this.#programs.run(responsibility, bounds)
       running.burden = new Burden(this.#clock, ask, running.burden?.value)
     }
@@ -376,9 +374,7 @@ export class Processes {
     this.#running[slot]?.burden?.stop()
   }
 
-  /**
-   * No proof that the machine is at fault counts against the release, unless we chose the program.
-   */
+  /** Blames the release unless memory ran out or the operator overrode the command. */
   #spawnReason(slot: SlotName, errno: string): Reason {
     if (errno === 'ENOMEM' || errno === 'EAGAIN') return 'memory'
     return this.#running[slot]?.spec.overridden === true ? 'command' : 'exit'

@@ -1,3 +1,4 @@
+/** The daemon's record of an app process, and the values derived from it. */
 import type { Slot } from '../../cutover/state.ts'
 import type { SlotView } from '../launcher/config.ts'
 import { silence, type Word } from '../launcher/said.ts'
@@ -8,32 +9,31 @@ import type { Gate, Prober } from './prober.ts'
 import type { RunSpec } from './runspec.ts'
 
 const drainedGraceMs = 5_000
-/** Good looks in a row at a socket on which the old version accepts too. */
-const sharedLooks = 5
+/** Consecutive passes required on a socket that the old version also accepts on. */
+const sharedSocketPasses = 5
 const shutdownDrainMs = 45_000
 const unusedGraceMs = 2_000
 
-/** A process as the daemon sees it. */
 export interface Running extends Chargeable {
-  /** Another one when it takes a release without a new start. */
+  /** Replaced when a release is applied without a restart. */
   spec: RunSpec
   readonly gen: string
   prober: Prober | null
-  /** Of a process whose memory is bounded and nobody else counts it. */
+  /** Set if the process has a memory limit. */
   appetite: Appetite | null
-  /** Of one whose responsibility a program of its release tells. */
+  /** Set if a command reports the responsibility. */
   burden: Burden | null
-  /** What it said over its control stream. */
+  /** The state reported over the control stream. */
   word: Word
-  /** It may serve: at level 2 not before it said so. */
+  /** Whether it may serve. At level 2 the app must confirm this. */
   isPrimary: boolean
-  /** It was not put in charge yet, and is not asked to be. */
+  /** Activation has not been requested yet. */
   waits: boolean
   /** Its probes have passed at least once, so it may hold data to save. */
   wasHealthy?: boolean
 }
 
-/** Of a process that nobody here started. */
+/** For a process whose run spec is unknown. */
 export const usualManners = {
   lingerMs: 1_500,
   drainMaxMs: 30_000,
@@ -43,7 +43,7 @@ export const usualManners = {
   stopTimeoutMs: 30_000
 } as const
 
-/** From the signal to SIGKILL, once it was drained: one that drains by itself needs that long. */
+/** Time from the stop signal to SIGKILL; longer for an app that drains itself. */
 export function graceOf({
   proxy,
   passes,
@@ -72,7 +72,7 @@ export function newRunning(
   gen: string,
   { word = silence, waits }: { readonly word?: Word; readonly waits: boolean }
 ): Running {
-  const made: Running = {
+  const app: Running = {
     spec,
     gen,
     word,
@@ -82,33 +82,32 @@ export function newRunning(
     burden: null,
     isPrimary: isPrimary(spec, word),
     awaited: null,
-    isHealthy: () => made.prober?.isHealthy === true
+    isHealthy: () => app.prober?.isHealthy === true
   }
-  return made
+  return app
 }
 
-/** Whether it accepts: one that takes sockets over its stream does once it is in charge. */
+/** A level 2 app accepts connections only once it is active. */
 export function isPrimary(spec: RunSpec, { state }: Word): boolean {
   return spec.level < 2 || state === 'primary' || state === 'frozen'
 }
 
-/** What a process says of itself, as far as it says how well it is. */
 export function gateOf(running: Running): Gate {
   const { spec, word, waits, isPrimary: isOpen } = running
   const isLoading = word.state === null || word.state === 'idle' || word.state === 'synced'
-  // Taking charge has a time of its own: one that was well is not found bad for it.
+  // Activation has its own timeout and does not make a healthy process unhealthy.
   const mayLoad = waits || running.isHealthy()
   const isReady = spec.level < 2 || (word.ready && (mayLoad || !isLoading))
-  const looks = spec.passes && spec.level === 1 ? sharedLooks : 1
-  return { isReady, isBad: word.bad !== null, isOpen: isOpen || !spec.passes, looks }
+  const passes = spec.passes && spec.level === 1 ? sharedSocketPasses : 1
+  return { isReady, isBad: word.bad !== null, isOpen: isOpen || !spec.passes, looks: passes }
 }
 
-/** An address as the app itself binds it, asked from this machine. */
+/** Replaces a wildcard host with loopback. */
 export function local(address: string): string {
   return address.replace(/^(0\.0\.0\.0|\[::\]|):/, '127.0.0.1:')
 }
 
-/** A slot of the launcher as the upgrade machine sees it. */
+/** Converts a launcher slot to a cutover slot. */
 function slotOf(view: SlotView | null): Slot | null {
   if (view === null) return null
   const { release, exits, tree } = view
@@ -124,7 +123,7 @@ function slotOf(view: SlotView | null): Slot | null {
   }
 }
 
-/** One that let go and was not put in charge again is so also for a daemon that comes anew. */
+/** A slot for recovery. A released process stays released across a daemon restart. */
 export function foundSlot(view: SlotView | null): Slot | null {
   const slot = slotOf(view)
   if (slot === null || slot.status !== 'starting') return slot

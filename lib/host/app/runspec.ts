@@ -1,3 +1,4 @@
+/** Merges a release's signed `ota.json` with local configuration into its run spec. */
 import { join } from 'node:path'
 import { fromText, toText } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -19,10 +20,10 @@ import { runSpecFormat } from './runspec-format.ts'
 
 export type { Insistence } from '../../cutover/state.ts'
 
-/** What an app may use at most; bytes and counts, null: not bounded. */
+/** Resource limits in bytes and counts; null means unlimited. */
 export type Limits = OtaJson['limits']
 
-/** Programs of the operator around a change of version; outside the jail and outside the tree. */
+/** Operator commands that run before and after a version change, outside the jail. */
 export interface LocalHooks {
   /** How their exit codes are read. */
   readonly dialect: 'upswell' | 'mender' | 'cosmovisor'
@@ -31,7 +32,7 @@ export interface LocalHooks {
   readonly timeoutMs: number
 }
 
-/** What the operator says about the app; it lies outside the tree and survives every upgrade. */
+/** The operator's app settings, which survive every upgrade. */
 export interface LocalApp {
   /** Replaces `start` whole. */
   readonly command: readonly string[] | null
@@ -44,13 +45,13 @@ export interface LocalApp {
   readonly lingerMs: number | null
   /** Beside the release's own probe; all must pass. */
   readonly probes: readonly Probe[]
-  /** Between two looks, null: as the release says. */
+  /** Null: use the release's interval. */
   readonly healthIntervalMs: number | null
   readonly limits: Limits
   /** Null: not set by the operator, so the release decides. */
   readonly shadow: Insistence | null
   readonly phoneHome: Insistence | null
-  /** Destinations of the release's `expect` that count for nothing here. */
+  /** Destinations to remove from the release's `expect`. */
   readonly strike: readonly string[]
   /** A migration is never replaced or left out: this node may only refuse the whole release. */
   readonly migrations: 'run' | 'refuse'
@@ -77,15 +78,13 @@ export const noLocalApp: LocalApp = {
   hooks: { dialect: 'upswell', before: null, after: null, timeoutMs: 600_000 }
 }
 
-/**
- * `versions/<release>.run`: signed `ota.json` met with local config, in force at the next start.
- */
+/** Stored in `versions/<release>.run`; takes effect at the next start. */
 export interface RunSpec {
   readonly v: 1
   readonly release: string
   readonly name: string
   readonly version: string
-  /** What it understands: 0 signals, 1 sockets handed on, 2 the control stream. */
+  /** Integration level: 0 signals, 1 passed sockets, 2 control stream. */
   readonly level: 0 | 1 | 2
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string>>
@@ -103,7 +102,7 @@ export interface RunSpec {
   }[]
   /** The launcher holds the addresses and passes connections on. */
   readonly proxy: boolean
-  /** With `proxy`: requests wait while nobody serves. */
+  /** With `proxy`: requests are queued while no process serves. */
   readonly hold: boolean
   /** The launcher holds the addresses and hands the sockets on; else the app binds them itself. */
   readonly passes: boolean
@@ -126,17 +125,17 @@ export interface RunSpec {
   readonly stateClass: StateRules['class']
   readonly limits: Limits
   readonly shadow: { readonly policy: Insistence; readonly windowMs: number }
-  /** Asked in the shadow, beside the probes. */
+  /** An additional probe for the shadow. */
   readonly shadowProbe: Argv | null
   readonly phoneHome: Insistence
   readonly expect: readonly string[]
-  /** It takes parameters: those in force lie beside the run spec. */
+  /** Whether the release takes parameters. */
   readonly params: boolean
-  /** How much depends on it, 0 to 100; `app`: by its own word; else by that of a program. */
+  /** A fixed value from 0 to 100, `app` if self-reported, or a command that prints it. */
   readonly responsibility: number | 'app' | Argv
 }
 
-/** The machine a release is judged on. */
+/** The host properties that a release's requirements are checked against. */
 export interface Facts {
   readonly platform: string
   readonly arch: string
@@ -145,13 +144,12 @@ export interface Facts {
   readonly daemon: string
 }
 
-/** What the plan of a release bounds; milliseconds. */
+/** Time limits from the rollout plan. */
 export interface Deadlines {
   readonly startMs: number
   readonly trialMs: number
 }
 
-/** The release to be judged and what its plan bounds, null where nobody knows. */
 export interface Candidate {
   readonly release: string
   readonly ota: OtaJson
@@ -159,19 +157,19 @@ export interface Candidate {
 }
 
 /**
- * Signed `ota.json` met with local config. Throws `NOT_ELIGIBLE` with the reason in words for what
- * this node may not or cannot run, `CONFIG_INVALID` for a variable that nobody may set.
+ * Throws `NOT_ELIGIBLE` if this node cannot or may not run the release, and `CONFIG_INVALID` for a
+ * reserved environment variable.
  */
 export function makeRunSpec(candidate: Candidate, local: LocalApp, facts: Facts): RunSpec {
   const { ota } = candidate
-  judge(ota, facts)
+  checkRequirements(ota, facts)
   if (local.migrations === 'refuse' && ota.migrate !== null) {
     refuse('to migrate state', 'an operator who refuses it')
   }
   return meetRunSpec(candidate, local)
 }
 
-/** The same for a release that runs here: what a machine must be is asked of those that come. */
+/** Like `makeRunSpec` without the eligibility checks, for a release that already runs. */
 export function meetRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
   const { ota, release } = candidate
   for (const name of Object.keys(local.env)) {
@@ -191,12 +189,12 @@ export function meetRunSpec(candidate: Candidate, local: LocalApp): RunSpec {
     overridden: local.command !== null,
     signal: stopSignals.find((name) => name === ota.stop.signal) ?? 'SIGTERM',
     stopTimeoutMs: ota.stop.timeoutMs,
-    ...listening(ota, local),
+    ...listenSettings(ota, local),
     probes: [health.probe, ...local.probes].map((probe) => withProxyProtocol(probe, ota)),
     intervalMs: Math.min(health.intervalMs, local.healthIntervalMs ?? Infinity),
     badForMs: health.badForMs,
     watchdogMs: health.watchdogMs,
-    ...handingOver(candidate, local),
+    ...handoverSettings(candidate, local),
     schema: ota.state.schema,
     stateClass: ota.state.class,
     limits: smaller(ota.limits, local.limits),
@@ -221,7 +219,7 @@ function responsibilityOf({ responsibility }: OtaJson): RunSpec['responsibility'
   return responsibility.tag === 'app' ? 'app' : responsibility.run
 }
 
-function listening(
+function listenSettings(
   { handover, level, listen }: OtaJson,
   local: LocalApp
 ): Pick<RunSpec, 'listen' | 'proxy' | 'hold' | 'passes'> {
@@ -239,8 +237,8 @@ function listening(
   }
 }
 
-/** "`overlap` is never forced on a release that says exclusive"; a trial only gets longer. */
-function handingOver(
+/** Never forces `overlap` on an exclusive release. The plan can only lengthen the trial. */
+function handoverSettings(
   { ota, deadlines }: Candidate,
   local: LocalApp
 ): Pick<
@@ -285,7 +283,6 @@ function smaller(signed: Limits, local: Limits): Limits {
   }
 }
 
-/** The one of two wishes that asks for more. */
 function stricter(one: Insistence, other: Insistence | null): Insistence {
   if (other === null) return one
   const ranks = ['off', 'prefer', 'require'] as const
@@ -295,18 +292,18 @@ function stricter(one: Insistence, other: Insistence | null): Insistence {
 /** Reads `ota.json` of a placed tree; `BAD_TREE` if it is missing or breaks a rule. */
 export async function readOtaJson(disk: Disk, tree: string): Promise<OtaJson> {
   const path = join(tree, 'ota.json')
-  // signers are shown the file of that name: a link is none
+  // Signers review the file of this name, so a symlink does not count.
   const isFile = (await disk.stat(path))?.type === 'file'
   const bytes = isFile ? await disk.read(path) : null
   if (bytes === null) throw new OtaError('BAD_TREE', `"${tree}" has no ota.json`)
   return decodeOtaJson(bytes)
 }
 
-/** Writes a run spec; false: it is there as it is. */
+/** Returns false if the file is already up to date. */
 export async function writeRunSpec(disk: Disk, path: string, spec: RunSpec): Promise<boolean> {
   const text = json.stringify(runSpecFormat, spec) + '\n'
-  const held = await disk.read(path)
-  if (held !== null && toText(held) === text) return false
+  const stored = await disk.read(path)
+  if (stored !== null && toText(stored) === text) return false
   await disk.writeDurable(path, fromText(text))
   return true
 }
@@ -320,7 +317,7 @@ export async function readRunSpec(disk: Disk, path: string): Promise<RunSpec> {
   return json.parse(runSpecFormat, text, `"${path}"`)
 }
 
-function judge(ota: OtaJson, facts: Facts): void {
+function checkRequirements(ota: OtaJson, facts: Facts): void {
   const { os, arch, node, daemon } = ota.requires
   if (os.length > 0 && !os.includes(facts.platform)) refuse(os.join(' or '), facts.platform)
   if (arch.length > 0 && !arch.includes(facts.arch)) refuse(arch.join(' or '), facts.arch)

@@ -12,7 +12,7 @@ import { restartForParams } from './params.ts'
 import type { Running } from './running.ts'
 import { readRunSpec, type RunSpec } from './runspec.ts'
 
-const superseded = 'it is told something else'
+const superseded = 'superseded by a newer update'
 
 export type TellCommand = Extract<Command, { tag: 'tell' }>
 
@@ -30,33 +30,33 @@ export class Teller {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #at: TellerParts
+  readonly #deps: TellerParts
   #closed = false
-  /** Number of the newest command: what came before it answers nobody any more. */
+  /** Sequence number of the latest command; results of earlier ones are dropped. */
   #newest = 0
   readonly #queue = new SerialQueue()
   #stopWaiting: () => void = () => undefined
 
-  constructor(clock: Clock, disk: Disk, log: Log, at: TellerParts) {
+  constructor(clock: Clock, disk: Disk, log: Log, deps: TellerParts) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
-    this.#at = at
+    this.#deps = deps
   }
 
-  /** Answers `primary` once they are in use and the app is well, else `refused`. */
+  /** Emits `primary` once the parameters are in use and the app is healthy, else `refused`. */
   tell(command: TellCommand): void {
     const { slot, release } = command
     const number = ++this.#newest
     this.#stopWaiting()
-    // One answer of the app looks like another: it is asked one thing at a time.
-    const told = this.#queue.run(async () => await this.#tell(command, number))
+    // The app's answers carry no request ID, so requests are serialized.
+    const applied = this.#queue.run(async () => await this.#apply(command, number))
     const answer = async (): Promise<void> => {
-      const reason = await told
+      const reason = await applied
       if (this.#closed || number !== this.#newest) return
       if (reason !== null) this.#log('params-refused', { slot, release, reason })
       else this.#log('params-in-use', { slot, release })
-      this.#at.emit({ tag: reason === null ? 'primary' : 'refused', slot })
+      this.#deps.emit({ tag: reason === null ? 'primary' : 'refused', slot })
     }
     answer().catch(inBackground)
   }
@@ -65,14 +65,14 @@ export class Teller {
     this.#closed = true
   }
 
-  /** Null, or why they are not in use. */
-  async #tell({ slot, release, gen, before }: TellCommand, number: number): Promise<string | null> {
-    const { home, client, control, orderOf, running } = this.#at
+  /** Returns the failure reason, or null. */
+  async #apply({ slot, release, gen, before }: TellCommand, number: number): Promise<string | null> {
+    const { home, client, control, orderOf, running } = this.#deps
     const process = running(slot)
-    if (process === null) return 'it does not run'
+    if (process === null) return 'the app is not running'
     const spec = await readRunSpec(this.#disk, home.runSpec(release))
     try {
-      // First, so that a start by the launcher alone brings what the pointer names.
+      // Done first, so that a restart by the launcher runs the release in the pointer.
       await client.request('renew', { slot, run: orderOf(spec, gen) })
     } catch (error) {
       if (error instanceof LauncherRefusal) return error.message
@@ -82,16 +82,16 @@ export class Teller {
     const reason = await control.params(slot, home.params(release))
     if (reason !== null) return reason
     const restart = await restartForParams(this.#disk, home, { from: before, to: release })
-    if (restart === 'all') return 'more has changed than it can be told'
+    if (restart === 'all') return 'the change requires a full restart'
     if (restart !== 'nothing') {
       const failure = await control.restart(slot, restart, spec.startTimeoutMs)
       if (failure !== null) return failure
     }
-    return number === this.#newest ? await this.#isWell(process) : superseded
+    return number === this.#newest ? await this.#waitUntilHealthy(process) : superseded
   }
 
-  /** What was ill by the last parameters has as long to recover as a start has. */
-  async #isWell(process: Running): Promise<string | null> {
+  /** An unhealthy app gets the start timeout to recover. */
+  async #waitUntilHealthy(process: Running): Promise<string | null> {
     if (process.isHealthy()) return null
     return await new Promise((resolve) => {
       const end = (reason: string | null): void => {
@@ -101,7 +101,7 @@ export class Teller {
         resolve(reason)
       }
       const { startTimeoutMs } = process.spec
-      const cancel = this.#clock.after(startTimeoutMs, () => end('it does not get well'))
+      const cancel = this.#clock.after(startTimeoutMs, () => end('the app did not become healthy'))
       process.awaited = () => end(null)
       this.#stopWaiting = () => end(superseded)
     })

@@ -14,9 +14,9 @@ export class CrashPoint {
   readonly #entries: readonly { readonly edge: number; readonly count: number }[]
   readonly #seen = new Map<number, number>()
 
-  constructor(run: string, wish: string | undefined) {
+  constructor(run: string, setting: string | undefined) {
     this.#run = run
-    this.#entries = (wish ?? '')
+    this.#entries = (setting ?? '')
       .split(',')
       .filter((entry) => entry !== '')
       .map((entry) => {

@@ -13,20 +13,20 @@ import type { AppUser } from '../rights/user.ts'
 import { Generations } from '../state/generations.ts'
 import { measureState } from '../state/walk.ts'
 
-/** What an upgrade is going to need of the disk. */
+/** The disk space that an upgrade needs. */
 export interface Need {
-  /** Signed size and count of what is stored anew. */
+  /** The signed size of the new tree. */
   readonly bytes: number
   readonly entries?: number
-  /** Of the state that is copied for it. */
+  /** The size of the state to copy. */
   readonly state?: { readonly bytes: number; readonly entries: number }
 }
 
-/** Files that are ours beside what an upgrade brings: journal lines, notes, a pointer. */
+/** Inodes reserved for the node's own files. */
 const spareInodes = 64
 
-/** Modes where the app is another user; everything else stays ours alone. */
-const open = new Map([
+/** Folder modes when the app runs as another user; the rest stay private. */
+const sharedModes = new Map([
   ['', 0o711],
   ['versions', 0o711],
   ['state', 0o711],
@@ -34,7 +34,7 @@ const open = new Map([
   ['tmp', 0o711]
 ])
 
-/** The folders of a home and what may lie in them. */
+/** The folder layout of a node's home, with installation and clean-up of versions. */
 export class Home {
   readonly path: string
   readonly gens: Generations
@@ -42,7 +42,7 @@ export class Home {
   readonly #user: AppUser | null
   #nodeFolder: string | null = null
 
-  /** `user`: whom the app runs as; null: as ourselves. */
+  /** `user` is the app user, or null for the daemon's own. */
   constructor(disk: Disk, path: string, user: AppUser | null = null) {
     this.#disk = disk
     this.path = path
@@ -67,12 +67,12 @@ export class Home {
     return join(this.path, 'versions', `${release}.params`)
   }
 
-  /** Where the bytes of an op are put together. */
+  /** Where an op assembles its tree. */
   work(op: number): string {
     return join(this.path, 'tmp', String(op), 'tree')
   }
 
-  /** Where an op copies what a hook may read. */
+  /** Scratch folder for an op's state hooks. */
   stateWork(op: number): string {
     return join(this.path, 'tmp', `${op}-state`)
   }
@@ -114,8 +114,8 @@ export class Home {
     for (const name of ['', 'versions', 'state', 'config', 'tmp', 'tmp/app', 'run']) {
       const path = join(this.path, name)
       await this.#disk.makeFolder(path, 0o700)
-      // an app of another user goes through these, and sees nothing in them but by name
-      if (user !== null && open.has(name)) await this.#disk.chmod(path, open.get(name) ?? 0o711)
+      // The app user must be able to traverse these folders.
+      if (user !== null && sharedModes.has(name)) await this.#disk.chmod(path, sharedModes.get(name) ?? 0o711)
     }
     if (user !== null) await giveFolder(join(this.path, 'tmp/app'), user)
     await this.gens.check()
@@ -137,28 +137,27 @@ export class Home {
     }
     const files = entries + Math.ceil(1.2 * state.entries) + spareInodes
     const { ffree, files: all } = await onDisk('measure', this.path, () => statfs(this.path))
-    // some file systems make files as they need them and tell no number
+    // Some file systems allocate inodes on demand and report no total.
     if (all > 0 && ffree < files) {
       throw new OtaError('NO_SPACE', `the install needs ${files} files, the disk has ${ffree} left`)
     }
   }
 
-  /** What a copy of a generation would take. */
   async stateSize(gen: string): Promise<NonNullable<Need['state']>> {
     return await measureState(this.gens.path(gen))
   }
 
-  /** What `current` says; null: nothing, or nothing that can be read. */
+  /** The content of `current`; null if missing or unreadable. */
   async pointer(): Promise<Pointer | null> {
     return readablePointer(await this.#disk.read(join(this.path, 'current')))
   }
 
-  /** Room for what must be written on a full disk: a way back (S75). */
+  /** Frees space so that a rollback can be written on a full disk (S75). */
   async spendReserve(): Promise<void> {
     await this.#disk.remove(join(this.path, 'reserve'))
   }
 
-  /** `tmp/<op>` becomes the version folder, read-only and durable; done before is done. */
+  /** Turns `tmp/<op>` into the read-only, durable version folder. Idempotent. */
   async place(op: number, release: ReleaseName): Promise<void> {
     const tree = this.tree(release)
     const work = this.work(op)
@@ -167,7 +166,7 @@ export class Home {
       await this.#seal(work)
       await this.#disk.rename(work, tree)
     }
-    // Only now: a folder that may not be written cannot be moved either.
+    // Done last, because a read-only folder cannot be moved.
     await this.#disk.chmod(tree, 0o555)
     await this.#disk.syncFolder(tree)
     await this.#disk.syncFolder(join(this.path, 'versions'))
@@ -179,12 +178,12 @@ export class Home {
     await this.discardGens(op)
   }
 
-  /** Generations that an op made and that nothing came to name. */
+  /** Removes the unreferenced generations that an op created. */
   async discardGens(op: number): Promise<void> {
     await this.gens.discard(op, await this.pointer())
   }
 
-  /** Half-made trees of ops that are over. */
+  /** Removes the leftovers of finished ops. */
   async sweep(op: number | null): Promise<void> {
     for (const name of await this.#disk.list(join(this.path, 'tmp'))) {
       const stays = name === 'app' || name === String(op)

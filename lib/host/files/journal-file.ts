@@ -6,16 +6,14 @@ import type { JournalDraft } from '../../records/journal-line.ts'
 import { decodeJournal, encodeJournalLine } from '../../records/journal.ts'
 import type { State } from '../../cutover/state.ts'
 
-/** Deleted when the disk is full, so that a take-back can still be journaled (S75). */
+/** Deleted when the disk is full, so that a rollback can still be journaled (S75). */
 const reserveBytes = 1_048_576
 const notePartBytes = 2_000
 
-/** Texts of other rooms by key. */
+/** Keyed texts that other modules persist in the journal. */
 export type Notes = readonly (readonly [key: string, text: string])[]
 
-/**
- * The file `journal`: appended at its known end and fsynced before anything follows from a line.
- */
+/** The append-only `journal` file. Every line is fsynced before it takes effect. */
 export class JournalFile {
   readonly #disk: Disk
   readonly #folder: string
@@ -27,12 +25,12 @@ export class JournalFile {
   readonly fault: State['fault']
 
   private constructor(
-    at: { readonly disk: Disk; readonly folder: string; readonly nowMs: () => number },
+    deps: { readonly disk: Disk; readonly folder: string; readonly nowMs: () => number },
     found: ReturnType<typeof decodeJournal>
   ) {
-    this.#disk = at.disk
-    this.#folder = at.folder
-    this.#nowMs = at.nowMs
+    this.#disk = deps.disk
+    this.#folder = deps.folder
+    this.#nowMs = deps.nowMs
     this.#lines = found.lines
     this.#seq = found.lines.at(-1)?.seq ?? 0
     this.#bytes = found.goodBytes
@@ -69,8 +67,8 @@ export class JournalFile {
    * reserve is spent too.
    */
   async append(lines: readonly JournalDraft[], notes: Notes = []): Promise<void> {
-    const news = notes.filter(([key, text]) => this.#notes.get(key) !== text)
-    const drafts = [...lines, ...news.flatMap(([key, text]) => noteLines(key, text))]
+    const changed = notes.filter(([key, text]) => this.#notes.get(key) !== text)
+    const drafts = [...lines, ...changed.flatMap(([key, text]) => noteLines(key, text))]
     if (drafts.length === 0) return
     const bytes = this.#encode(drafts)
     const path = `${this.#folder}/journal`
@@ -84,15 +82,15 @@ export class JournalFile {
     }
     this.#seq += drafts.length
     this.#bytes += bytes.byteLength
-    for (const [key, text] of news) this.#notes.set(key, text)
+    for (const [key, text] of changed) this.#notes.set(key, text)
   }
 
-  /** Keeps `text` under `key` for another room, in the journal; nothing is written twice. */
+  /** Persists a note unless it is unchanged. */
   async note(key: string, text: string): Promise<void> {
     await this.append([], [[key, text]])
   }
 
-  /** Replaces the file by what `drafts` say, and the notes. */
+  /** Replaces the file with `drafts` and the current notes. */
   async compact(drafts: readonly JournalDraft[]): Promise<void> {
     const notes = [...this.#notes].flatMap(([key, text]) => noteLines(key, text))
     const all = [...drafts, ...notes]
@@ -140,16 +138,16 @@ function noteLines(key: string, text: string): readonly JournalDraft[] {
 /** The newest whole text of each key; a set of parts that was cut off leaves the one before. */
 function readNotes(lines: readonly JournalDraft[]): ReadonlyMap<string, string> {
   const whole = new Map<string, string>()
-  let begun = { key: '', parts: 0, next: 0, text: '' }
+  let partial = { key: '', parts: 0, next: 0, text: '' }
   for (const line of lines) {
     if (line.tag !== 'note') continue
     const { key, part, parts, text } = line
-    const follows = key === begun.key && parts === begun.parts && part === begun.next
-    begun =
+    const follows = key === partial.key && parts === partial.parts && part === partial.next
+    partial =
       part === 0
         ? { key, parts, next: 1, text }
-        : { key, parts, next: follows ? part + 1 : -1, text: begun.text + text }
-    if (begun.next === parts) whole.set(key, begun.text)
+        : { key, parts, next: follows ? part + 1 : -1, text: partial.text + text }
+    if (partial.next === parts) whole.set(key, partial.text)
   }
   return whole
 }

@@ -1,3 +1,4 @@
+/** Detects the isolation and copy features that this host supports. */
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { promisify } from 'node:util'
@@ -7,7 +8,7 @@ import { canOverlay, canReflink } from '../snapshot/ways.ts'
 import { findJail, type Jail } from './jail.ts'
 import { findProgram, systemPath } from './places.ts'
 
-/** What a machine can do for a rehearsal, by its number in reports. */
+/** The index of a name is its bit number in reports. */
 const capabilityNames = [
   'userns',
   'netns',
@@ -39,17 +40,17 @@ export interface Capabilities {
 }
 
 export interface ProbeOptions {
-  /** Where copies of the state are made: reflinks and layers are a matter of its file system. */
+  /** The folder for state copies, whose file system decides reflink and overlay support. */
   readonly folder: string
-  /** Where programs are looked for. */
+  /** Program search path. */
   readonly path?: string
 }
 
 const probeMs = 10_000
 
 /**
- * What this machine can do, found by doing each once (a second in all). What is merely installed
- * counts for nothing: containers and hardened kernels often forbid its use.
+ * Tries each feature once, in about a second in total. Being installed is not enough: containers
+ * and hardened kernels often forbid use.
  */
 export async function probeCapabilities({
   folder,
@@ -57,7 +58,7 @@ export async function probeCapabilities({
 }: ProbeOptions): Promise<Capabilities> {
   const isRoot = process.getuid?.() === 0
   const user = isRoot ? [] : ['--user', '--map-root-user']
-  const can = async (...words: readonly string[]): Promise<boolean> => await runs(words, path)
+  const can = async (...argv: readonly string[]): Promise<boolean> => await runs(argv, path)
   const found = await findJail({ kinds: ['unshare'], path })
   const jail = found.tag === 'jail' ? found.jail : null
   const has = {
@@ -66,9 +67,9 @@ export async function probeCapabilities({
     mountns: await can('unshare', ...user, '--mount', 'true'),
     pidns: await can('unshare', ...user, '--pid', '--fork', 'true'),
     bwrap: await can('bwrap', '--unshare-all', '--ro-bind', '/', '/', 'true'),
-    landlock: await says('/sys/kernel/security/lsm', /(?:^|,)landlock(?:,|$)/),
-    seccomp: await says('/proc/sys/kernel/seccomp/actions_avail', /\bkill_process\b/),
-    cgroup2: await hasGroups(),
+    landlock: await fileMatches('/sys/kernel/security/lsm', /(?:^|,)landlock(?:,|$)/),
+    seccomp: await fileMatches('/proc/sys/kernel/seccomp/actions_avail', /\bkill_process\b/),
+    cgroup2: await hasCgroup2(),
     reflink: await canReflink(folder, folder),
     'overlay-userns': await canOverlay(folder, path),
     'notify-socket': false,
@@ -82,7 +83,7 @@ export async function probeCapabilities({
   return { bits, has, jail, why: found.tag === 'none' ? found.why : '' }
 }
 
-/** Whether a program runs to a good end. */
+/** Whether a program exits with code 0. */
 async function runs([program = '', ...args]: readonly string[], path: string): Promise<boolean> {
   if ((await findProgram(program, path)) === null) return false
   return await promisify(execFile)(program, args, { env: { PATH: path }, timeout: probeMs }).then(
@@ -91,17 +92,17 @@ async function runs([program = '', ...args]: readonly string[], path: string): P
   )
 }
 
-async function says(path: string, what: RegExp): Promise<boolean> {
-  return what.test(await fs.readFile(path, 'utf8').catch(() => ''))
+async function fileMatches(path: string, pattern: RegExp): Promise<boolean> {
+  return pattern.test(await fs.readFile(path, 'utf8').catch(() => ''))
 }
 
-/** Control groups of the second version that this process may divide. */
-async function hasGroups(): Promise<boolean> {
+/** Whether this process may create child groups under cgroup v2. */
+async function hasCgroup2(): Promise<boolean> {
   const own = await fs.readFile('/proc/self/cgroup', 'utf8').catch(() => '')
   const group = /^0::(\/.*)$/m.exec(own)?.[1]
   if (group === undefined) return false
   const folder = `/sys/fs/cgroup${group}`
-  if (!(await says(`${folder}/cgroup.controllers`, /\bmemory\b/))) return false
+  if (!(await fileMatches(`${folder}/cgroup.controllers`, /\bmemory\b/))) return false
   return await fs.access(folder, fs.constants.W_OK).then(
     () => true,
     () => false

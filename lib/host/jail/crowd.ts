@@ -1,6 +1,6 @@
 import * as fs from 'node:fs/promises'
 
-/** Threads of a user on this machine now, as its limit counts them; 0 where there is no `/proc`. */
+/** A user's thread count as RLIMIT_NPROC sees it; 0 without `/proc`. */
 export async function threadsOf(uid: string): Promise<number> {
   const names = await fs.readdir('/proc').catch(() => [])
   let threads = 0

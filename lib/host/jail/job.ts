@@ -1,23 +1,24 @@
+/** Types that describe a jailed program: mounts, limits and result. */
 import type { Bytes } from '../../base/bytes.ts'
 
-/** The user and group inside, and outside of nobody's files where we are root. */
+/** The UID and GID of `nobody`, which jailed programs run as. */
 export const jailUser = '65534'
 
-/** Something of this machine that a jail shows under a path of its own. */
+/** A host path mounted in a jail. */
 export interface Place {
-  /** From the root, outside. */
+  /** Absolute path on the host. */
   readonly path: string
-  /** From the root, inside. */
+  /** Absolute path in the jail. */
   readonly at: string
 }
 
-/** A folder shown writable over another that nobody writes; what is written lands in `upper`. */
+/** A writable overlay on an unchanging folder; writes go to `upper`. */
 export interface Overlay {
   readonly lower: string
   readonly upper: string
   /** An empty folder on the file system of `upper`. */
   readonly work: string
-  /** From the root, inside. */
+  /** Absolute path in the jail. */
   readonly at: string
 }
 
@@ -26,11 +27,11 @@ export interface JailLimits {
   readonly timeMs: number
   /** Private memory of each process. */
   readonly memoryBytes: number
-  /** Of the private `/tmp`, which lies in memory. */
+  /** Size of the private in-memory `/tmp`. */
   readonly tmpBytes: number
-  /** Of each file that is written. */
+  /** Maximum size of a written file. */
   readonly fileBytes: number
-  /** What it may print, on stdout and stderr together; it ends when it prints more. */
+  /** Limit on stdout plus stderr; exceeding it kills the program. */
   readonly outputBytes: number
   readonly processes: number
 }
@@ -39,14 +40,11 @@ export interface JailLimits {
 export interface JailJob {
   /** The program, found on the fixed PATH or named from the root of the jail; no shell reads it. */
   readonly argv: readonly string[]
-  /** Inside. */
+  /** A path in the jail. */
   readonly cwd: string
-  /** None of them inside a place that may be written. */
+  /** Must not lie inside a writable mount. */
   readonly readOnly: readonly Place[]
-  /**
-   * Folders it may write. Where we are root they are given over to the jail's own user, with all
-   * they hold: name none that anybody else uses.
-   */
+  /** Under root these are recursively chowned to the jail user, so they must not be shared. */
   readonly writable: readonly Place[]
   /** The whole environment, but for PATH: nothing is inherited. */
   readonly env: ReadonlyMap<string, string>
@@ -60,7 +58,7 @@ export interface JailEnd {
   readonly exit: number | null
   readonly signal: string | null
   readonly timedOut: boolean
-  /** It printed more than it may. */
+  /** It exceeded the output limit. */
   readonly overflowed: boolean
   /** Both streams as they came, at most `outputBytes`. */
   readonly output: Bytes
@@ -68,7 +66,7 @@ export interface JailEnd {
   readonly stdout: Bytes
 }
 
-/** A program that stays in a jail, is told things and tells some, until it ends or is ended. */
+/** A long-running jailed program with a message channel. */
 export interface StayingJob extends Pick<
   JailJob,
   'argv' | 'cwd' | 'readOnly' | 'writable' | 'env' | 'signal'
@@ -77,11 +75,8 @@ export interface StayingJob extends Pick<
   /** Symbolic links of the jail: `path` is where they lead. */
   readonly links: readonly Place[]
   readonly overlays: readonly Overlay[]
-  /**
-   * `loopback`: that alone. `everything`: whatever address is tried is led to loopback, where it
-   * is seen and goes no further.
-   */
+  /** `everything` routes all addresses to loopback, where packets can be observed. */
   readonly network: 'loopback' | 'everything'
-  /** As whom it runs where we are root, never root itself; nobody, if it is not named. */
+  /** The user to run as under root; never root itself. Defaults to `nobody`. */
   readonly user?: { readonly uid: number; readonly gid: number }
 }

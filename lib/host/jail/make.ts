@@ -1,3 +1,4 @@
+/** Builds the `unshare` and `bwrap` command lines that create a jail. */
 import * as fs from 'node:fs/promises'
 import { tmpdir } from 'node:os'
 import { jailUser, type JailJob, type Overlay, type Place, type StayingJob } from './job.ts'
@@ -6,7 +7,7 @@ import { setupScript } from './setup.ts'
 
 const nobody = `${jailUser}:${jailUser}`
 
-/** As whom a program that stays runs where we are root. */
+/** The `UID:GID` that a session runs as under root. */
 export function ownerOf({ user }: StayingJob): string {
   return user === undefined ? nobody : `${user.uid}:${user.gid}`
 }
@@ -14,7 +15,7 @@ export function ownerOf({ user }: StayingJob): string {
 const passwd = `root:x:0:0:root:/:/bin/sh\nnobody:x:${jailUser}:${jailUser}:nobody:/tmp:/bin/sh\n`
 const group = `nogroup:x:${jailUser}:\n`
 
-/** Says on descriptor 3 that the jail stands, then becomes the program. */
+/** Signals on descriptor 3 that setup succeeded, then executes the program. */
 const begin = 'echo >&3; exec 3>&-; exec "$@"'
 
 export interface Making {
@@ -22,11 +23,11 @@ export interface Making {
   readonly scratch: Scratch
   readonly system: SystemPlaces
   readonly isRoot: boolean
-  /** As root: in a user namespace of its own, so that nobody else's processes count. */
+  /** Under root: use a user namespace, so that other processes do not count. */
   readonly countsApart: boolean
 }
 
-/** A private folder with what a jail is made of. */
+/** Temporary files that a jail is built from. */
 export interface Scratch {
   readonly root: string
   readonly passwd: string
@@ -35,7 +36,7 @@ export interface Scratch {
 
 export async function withScratch<T>(
   run: (scratch: Scratch) => Promise<T>,
-  who = nobody
+  owner = nobody
 ): Promise<T> {
   const folder = await fs.mkdtemp(`${tmpdir()}/upswell-jail-`)
   const scratch = {
@@ -46,7 +47,7 @@ export async function withScratch<T>(
   try {
     await fs.mkdir(scratch.root)
     for (const [file, text] of [
-      [scratch.passwd, passwd.replace(nobody, who)],
+      [scratch.passwd, passwd.replace(nobody, owner)],
       [scratch.group, group]
     ] as const) {
       await fs.writeFile(file, text)
@@ -58,19 +59,19 @@ export async function withScratch<T>(
   }
 }
 
-/** With util-linux alone. The signal of a parent's death reaches process 1, and so all of them. */
-export function unshareArgv(making: Making): readonly string[] {
-  const { job, scratch, system, isRoot, countsApart } = making
+/** Needs only util-linux. The parent's death kills PID 1, and with it the whole jail. */
+export function unshareArgv(setup: Making): readonly string[] {
+  const { job, scratch, system, isRoot, countsApart } = setup
   const mode = !isRoot ? 'user' : countsApart ? 'root-apart' : 'root'
   const root = [scratch.root, String(job.limits.tmpBytes), job.cwd, nobody, mode]
   return [
     namespaces(isRoot, root),
     system.links.flatMap(({ path, at }) => ['link', path, at]),
-    [...system.readOnly, ...identity(scratch), ...job.readOnly].flatMap(placed),
+    [...system.readOnly, ...identity(scratch), ...job.readOnly].flatMap(mountArgs),
     ['lock', '-', '-'],
-    job.writable.flatMap(placed),
+    job.writable.flatMap(mountArgs),
     ['--'],
-    inside(job)
+    programArgv(job)
   ].flat()
 }
 
@@ -78,20 +79,20 @@ export interface Staying extends Omit<Making, 'job' | 'countsApart'> {
   readonly job: StayingJob
 }
 
-/** The same for a program that stays: it has loopback, and may read the packets on it. */
+/** Like `unshareArgv`, with loopback and the right to capture its packets. */
 export function stayingArgv({ job, scratch, system, isRoot }: Staying): readonly string[] {
   const mode = isRoot ? 'root-watch' : 'user-watch'
   const variables = [...new Map([['PATH', systemPath], ...job.env])]
-  // what the job shows in place of a file of the system wins
+  // The job's mounts override system files.
   const isOwn = ({ at }: Place): boolean => !job.readOnly.some((one) => one.at === at)
   return [
     namespaces(isRoot, [scratch.root, String(job.tmpBytes), job.cwd, ownerOf(job), mode]),
     ['net', job.network, '-'],
     system.links.flatMap(({ path, at }) => ['link', path, at]),
-    [...system.readOnly.filter(isOwn), ...identity(scratch), ...job.readOnly].flatMap(placed),
+    [...system.readOnly.filter(isOwn), ...identity(scratch), ...job.readOnly].flatMap(mountArgs),
     ['lock', '-', '-'],
     job.links.flatMap(({ path, at }) => ['link', path, at]),
-    job.writable.flatMap(placed),
+    job.writable.flatMap(mountArgs),
     job.overlays.flatMap((one) => ['overlay', overlayOptions(one, isRoot), one.at]),
     ['--', 'sh', '-c', begin, 'sh', 'env', '-i'],
     variables.map(([name, value]) => `${name}=${value}`),
@@ -100,7 +101,7 @@ export function stayingArgv({ job, scratch, system, isRoot }: Staying): readonly
 }
 
 function namespaces(isRoot: boolean, setup: readonly string[]): readonly string[] {
-  // as root no user namespace is needed: the setup gives all rights up by itself
+  // Root needs no user namespace: the setup script drops all privileges.
   const user = isRoot ? [] : ['--user', '--map-root-user']
   return [
     ['setpriv', '--pdeathsig', 'KILL', 'unshare', ...user],
@@ -109,20 +110,19 @@ function namespaces(isRoot: boolean, setup: readonly string[]): readonly string[
   ].flat()
 }
 
-function placed({ path, at }: JailJob['readOnly'][number]): readonly string[] {
+function mountArgs({ path, at }: JailJob['readOnly'][number]): readonly string[] {
   return ['place', path, at]
 }
 
-/** Attributes of the overlay stand in `user.*` where nobody may write `trusted.*`. */
+/** Uses `user.*` attributes without root, because `trusted.*` is not writable. */
 export function overlayOptions(overlay: Omit<Overlay, 'at'>, isRoot: boolean): string {
   const { lower, upper, work } = overlay
   const folders = `lowerdir=${lower},upperdir=${upper},workdir=${work}`
   return isRoot ? folders : `${folders},userxattr`
 }
 
-/** With bubblewrap, which does the same by itself. */
-export function bwrapArgv(making: Making): readonly string[] {
-  const { job, scratch, system, isRoot, countsApart } = making
+export function bwrapArgv(setup: Making): readonly string[] {
+  const { job, scratch, system, isRoot, countsApart } = setup
   const readOnly = [...system.readOnly, ...identity(scratch), ...job.readOnly]
   const devices = ['null', 'zero', 'full', 'random', 'urandom'].map((name) => `/dev/${name}`)
   const user = ['--unshare-user', '--uid', jailUser, '--gid', jailUser]
@@ -142,14 +142,14 @@ export function bwrapArgv(making: Making): readonly string[] {
     job.writable.flatMap(({ path, at }) => ['--bind', path, at]),
     ['--remount-ro', '/', '--chdir', isRoot ? '/' : job.cwd, '--'],
     isRoot ? [...drop, '--inh-caps=-all', '--bounding-set=-all'] : [],
-    isRoot && countsApart ? apart : [],
+    isRoot && countsApart ? userNamespaceArgv : [],
     isRoot ? goTo(job.cwd) : [],
-    inside(job)
+    programArgv(job)
   ].flat()
 }
 
-/** The same user once more, in a namespace where nobody else is. */
-const apart = [
+/** Keeps the user but enters a new user namespace. */
+const userNamespaceArgv = [
   'unshare',
   '--user',
   `--map-user=${jailUser}`,
@@ -158,7 +158,7 @@ const apart = [
   '--no-new-privs'
 ]
 
-/** Root without its rights may not enter what is the jail's user's, who goes there itself. */
+/** Root without capabilities cannot enter the jail user's folders, so `cd` runs last. */
 function goTo(folder: string): readonly string[] {
   return ['sh', '-c', 'cd "$1" && shift && exec "$@"', 'sh', folder]
 }
@@ -167,7 +167,7 @@ function openFolder(at: string): readonly string[] {
   return ['--perms', '0755', '--dir', at]
 }
 
-/** Bubblewrap would make them for its own user only. */
+/** Bubblewrap would create these parents accessible only to its own user. */
 function foldersAbove(places: JailJob['readOnly']): readonly string[] {
   const folders = new Set<string>()
   for (const { at } of places) {
@@ -179,7 +179,7 @@ function foldersAbove(places: JailJob['readOnly']): readonly string[] {
   return [...folders].toSorted()
 }
 
-/** Programs ask who they are; only the jail's own user is there. */
+/** Minimal user and group databases. */
 function identity(scratch: Scratch): JailJob['readOnly'] {
   return [
     { path: scratch.passwd, at: '/etc/passwd' },
@@ -188,9 +188,9 @@ function identity(scratch: Scratch): JailJob['readOnly'] {
 }
 
 /** Limits, then an empty environment, then the program. */
-function inside({ argv, env, limits }: JailJob): readonly string[] {
-  const given = new Map([['PATH', systemPath], ...env])
-  const variables = [...given].map(([name, value]) => `${name}=${value}`)
+function programArgv({ argv, env, limits }: JailJob): readonly string[] {
+  const fullEnv = new Map([['PATH', systemPath], ...env])
+  const variables = [...fullEnv].map(([name, value]) => `${name}=${value}`)
   return [
     ['prlimit', `--nproc=${limits.processes}`, `--data=${limits.memoryBytes}`],
     [`--fsize=${limits.fileBytes}`, '--core=0', 'sh', '-c', begin, 'sh', 'env', '-i'],

@@ -1,15 +1,12 @@
 /**
- * What runs as the first process of a jail that is made with `unshare`, as root of its own
- * namespaces: builds a new root out of what it is told, leaves the old one, gives up every right,
- * and stays as process 1 until the program has ended. When it goes, everything in the jail goes.
+ * PID 1 of an `unshare` jail. Builds a new root, pivots into it and runs the program without
+ * privileges. Everything in the jail dies with it.
  *
- * Arguments: folder for the new root, bytes of `/tmp`, working folder, `UID:GID` of the program if
- * we are root, `root` or `user`, with `-watch` where the program keeps the right to read the
- * packets of its own network, and `root-apart` where its processes are counted by themselves.
- * Then triples `place PATH AT`, `link TARGET AT`, `overlay OPTIONS AT`, `net loopback -` or
- * `net everything -`, and `lock - -`, after which all that was placed before is read-only and
- * `/tmp` is there. Then `--` and the program. No argument is ever part of the text that the shell
- * reads.
+ * Arguments: new root folder, `/tmp` size, working folder, `UID:GID` (used under root) and mode.
+ * The mode is `root` or `user`; `-watch` allows packet capture and `root-apart` counts processes
+ * separately. Then come triples: `place PATH AT`, `link TARGET AT`, `overlay OPTIONS AT`, `net
+ * loopback -`, `net everything -`, and `lock - -`, which makes earlier mounts read-only and adds
+ * `/tmp`. Last are `--` and the program. No argument is interpolated into the script.
  */
 export const setupScript = `
 set -eu

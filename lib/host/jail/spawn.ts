@@ -6,7 +6,7 @@ import { concat, type Bytes } from '../../base/bytes.ts'
 import { onDisk } from '../failure.ts'
 import { jailUser, type JailEnd, type JailJob } from './job.ts'
 
-/** A shell says so of a program that a signal ended: 128 and its number. */
+/** A shell reports death by signal as 128 plus the signal number. */
 const signalBase = 128
 
 interface Part {
@@ -15,8 +15,8 @@ interface Part {
 }
 
 /**
- * Starts a program with nothing of ours but the search path, bounds what it prints and how long it
- * takes, and waits until it and its streams have ended. `started`: it said so on descriptor 3.
+ * Runs a program with a clean environment and limits on time and output, until its streams close.
+ * `started` tells whether it wrote to descriptor 3.
  */
 export function spawnBounded(
   [name = '', ...rest]: readonly string[],
@@ -25,7 +25,7 @@ export function spawnBounded(
 ): Promise<{ readonly end: JailEnd; readonly started: boolean }> {
   return new Promise((resolve, reject) => {
     const child = spawn(name, rest, {
-      // a session of its own: it cannot reach the terminal we were started from
+      // A new session cuts off access to the controlling terminal.
       detached: true,
       env: { PATH: path, LC_ALL: 'C' },
       stdio: ['ignore', 'pipe', 'pipe', 'pipe']
@@ -38,7 +38,7 @@ export function spawnBounded(
       timedOut = true
       kill()
     }, limits.timeMs)
-    const take = (bytes: Bytes, isStdout: boolean): void => {
+    const collect = (bytes: Bytes, isStdout: boolean): void => {
       const left = limits.outputBytes - printed
       printed += bytes.byteLength
       if (left > 0) parts.push({ isStdout, bytes: bytes.slice(0, left) })
@@ -46,13 +46,13 @@ export function spawnBounded(
       overflowed = true
       kill()
     }
-    stdout?.on('data', (bytes: Bytes) => take(bytes, true))
-    stderr?.on('data', (bytes: Bytes) => take(bytes, false))
+    stdout?.on('data', (bytes: Bytes) => collect(bytes, true))
+    stderr?.on('data', (bytes: Bytes) => collect(bytes, false))
     ready?.on('data', () => (started = true))
-    const settle = (deed: () => void): void => {
+    const settle = (action: () => void): void => {
       clearTimeout(timer)
       signal?.removeEventListener('abort', kill)
-      deed()
+      action()
     }
     signal?.addEventListener('abort', kill, { once: true })
     if (signal?.aborted === true) kill()
@@ -60,27 +60,27 @@ export function spawnBounded(
     child.once('close', (code, by) => {
       const output = concat(parts.map(({ bytes }) => bytes))
       const own = concat(parts.flatMap(({ isStdout, bytes }) => (isStdout ? [bytes] : [])))
-      const how = timedOut || overflowed ? { exit: null, signal: 'SIGKILL' } : howEnded(code, by)
+      const how = timedOut || overflowed ? { exit: null, signal: 'SIGKILL' } : exitStatus(code, by)
       const end = { ...how, timedOut, overflowed, output, stdout: own }
       settle(() => resolve({ end, started }))
     })
   })
 }
 
-function howEnded(code: number | null, by: string | null): Pick<JailEnd, 'exit' | 'signal'> {
+function exitStatus(code: number | null, by: string | null): Pick<JailEnd, 'exit' | 'signal'> {
   if (code === null) return { exit: null, signal: by }
   const names = Object.entries(constants.signals)
   const name = names.find(([, number]) => code === signalBase + number)?.[0] ?? null
   return name === null ? { exit: code, signal: null } : { exit: null, signal: name }
 }
 
-/** Gives a folder and all in it to the user of a jail, unless it was given before. */
+/** Recursively chowns a folder, unless the owner already has it. */
 export async function giveOver(
   folder: string,
   path: string,
   owner = `${jailUser}:${jailUser}`
 ): Promise<void> {
-  await onDisk('give over', folder, async () => {
+  await onDisk('change the owner of', folder, async () => {
     if ((await fs.lstat(folder)).uid === Number(owner.split(':')[0])) return
     await promisify(execFile)('chown', ['-hR', owner, '--', folder], { env: { PATH: path } })
   })

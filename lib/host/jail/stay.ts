@@ -1,3 +1,4 @@
+/** Runs a long-lived program in a jail and exchanges lines with it. */
 import { spawn } from 'node:child_process'
 import { assert } from '../../base/assert.ts'
 import { concat, toText } from '../../base/bytes.ts'
@@ -10,36 +11,35 @@ import type { StayingJob } from './job.ts'
 import { ownerOf, stayingArgv, withScratch } from './make.ts'
 import { giveOver } from './spawn.ts'
 
-/** Of what the program prints, the end is kept. */
+/** Bytes of trailing output to keep. */
 const outputKept = 64 * 1_024
 
-/** How to speak with the program: lines on descriptor 4, each way. */
+/** Handlers for the line channel on descriptor 4. */
 export interface Talk {
-  /** It has begun; `send` gives it one line, without the end of the line. */
+  /** Called once the program starts. `send` appends the newline. */
   readonly onBegin: (send: (line: string) => void) => void
   readonly onLine: (line: string) => void
 }
 
 export interface StayEnd {
   readonly exit: number | null
-  /** The last of what it printed, both streams. */
+  /** The end of stdout and stderr. */
   readonly output: string
 }
 
 /**
- * Keeps a program in a jail until it ends, or `signal` of the job is aborted: then everything in
- * there is killed and the end is told as ever. Only for a jail of kind `unshare`. `CANNOT_BUILD`
- * when the jail itself cannot be made.
+ * Resolves when the program exits or the job's `signal` kills it. Needs an `unshare` jail. Throws
+ * `CANNOT_BUILD` if the jail cannot be created.
  */
-export async function stayInJail(jail: Jail, job: StayingJob, talk: Talk): Promise<StayEnd> {
+export async function stayInJail(jail: Jail, job: StayingJob, handlers: Talk): Promise<StayEnd> {
   checkJob(job)
   job.signal?.throwIfAborted()
   return await withScratch(async (scratch) => {
     const isRoot = process.getuid?.() === 0
     try {
-      if (isRoot) await giveAll(job, jail.path)
+      if (isRoot) await chownWritable(job, jail.path)
       const argv = stayingArgv({ job, scratch, system: jail.system, isRoot })
-      return await converse(argv, { path: jail.path, job, talk })
+      return await spawnSession(argv, { path: jail.path, job, talk: handlers })
     } catch (cause) {
       const errno = errnoOf(cause)
       if (errno === null || cause instanceof OtaError) throw cause
@@ -48,20 +48,20 @@ export async function stayInJail(jail: Jail, job: StayingJob, talk: Talk): Promi
   }, ownerOf(job))
 }
 
-async function giveAll(job: StayingJob, path: string): Promise<void> {
+async function chownWritable(job: StayingJob, path: string): Promise<void> {
   for (const { path: folder } of job.writable) await giveOver(folder, path, ownerOf(job))
   for (const { upper } of job.overlays) await giveOver(upper, path, ownerOf(job))
 }
 
-interface Conversation {
+interface Session {
   readonly path: string
   readonly job: StayingJob
   readonly talk: Talk
 }
 
-async function converse(
+async function spawnSession(
   [name = '', ...rest]: readonly string[],
-  { path, job, talk }: Conversation
+  { path, job, talk: handlers }: Session
 ): Promise<StayEnd> {
   return await new Promise((resolve, reject) => {
     const child = spawn(name, rest, {
@@ -75,7 +75,7 @@ async function converse(
     begun?.on('data', () => {
       if (started) return
       started = true
-      talk.onBegin((line) => {
+      handlers.onBegin((line) => {
         if (channel !== null && channel !== undefined && 'write' in channel) {
           channel.write(`${line}\n`)
         }
@@ -83,7 +83,7 @@ async function converse(
     })
     channel?.on('error', () => undefined)
     if (channel !== null && channel !== undefined && 'read' in channel) {
-      eachLine(channel, talk.onLine)
+      eachLine(channel, handlers.onLine)
     }
     const kill = (): void => void child.kill('SIGKILL')
     job.signal?.addEventListener('abort', kill, { once: true })
@@ -109,7 +109,7 @@ function tail(streams: readonly (NodeJS.ReadableStream | null | undefined)[]): (
   return () => toText(kept)
 }
 
-/** What is longer than a line may be is not one: it is dropped to its end. */
+/** Drops overlong lines. */
 function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void): void {
   let [rest, skips] = ['', false]
   stream.setEncoding('utf8').on('data', (text: string) => {
@@ -126,19 +126,18 @@ function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void)
 }
 
 function noJail(why: string, cause?: unknown): OtaError {
-  const reason = why === '' ? 'it ended before it began' : why.slice(0, 300)
+  const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
   return new OtaError('CANNOT_BUILD', `the jail cannot be made: ${reason}`, {
     hint: 'a shadow needs Linux, util-linux, iproute2 and user namespaces',
     cause
   })
 }
 
-/** Our own invariants, as for a job that ends by itself. */
 function checkJob({ cwd, readOnly, writable, links, overlays }: StayingJob): void {
   const places = [...readOnly, ...writable, ...links].flatMap(({ path, at }) => [path, at])
   const layers = overlays.flatMap(({ lower, upper, work }) => [lower, upper, work])
   for (const path of [cwd, ...places, ...layers, ...overlays.map(({ at }) => at)]) {
-    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'a path from the root, in one line')
+    assert(path.startsWith('/') && !/\p{Cc}/u.test(path), 'an absolute single-line path')
   }
   for (const path of layers) assert(!/[,:\\]/.test(path), 'a path that options of a mount can name')
   const isHidden = (at: string): boolean => writable.some((one) => isWithin(at, one.at))

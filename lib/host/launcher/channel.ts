@@ -3,54 +3,54 @@ import { heard, isNews, silence, understand, type Said, type Word } from './said
 import { ControlLines, lineBytesMax } from './stream.ts'
 
 export interface ChannelOptions {
-  /** Longest silence between two signs of life is twice this; 0: none is asked for. */
+  /** The watchdog fires after twice this time; 0 disables it. */
   readonly watchdogMs: number
-  readonly onSaid: (said: Said) => void
-  /** The app missed its sign of life twice. Once per silence. */
+  readonly onSaid: (message: Said) => void
+  /** Called once each time the watchdog expires. */
   readonly onSilent: () => void
   /** The app closed its end, or it is gone. Once. */
   readonly onClosed: () => void
 }
 
-/** Lines waiting for an app that does not read; beyond it the stream is of no use any more. */
+/** Sending fails once this much is unread by the app. */
 const unreadBytesMax = 64 * 1_024
 
 /**
- * The launcher's end of the control stream of one process. It outlives daemons: what the app said
- * is kept, and the watchdog runs on.
+ * The launcher's end of an app's control stream. The reported state and the watchdog survive daemon
+ * restarts.
  */
 export class Channel {
   readonly #socket: Socket
   readonly #options: ChannelOptions
   readonly #lines = new ControlLines()
-  #word: Word = silence
+  #report: Word = silence
   #timer: NodeJS.Timeout | null = null
   #open = true
 
   constructor(socket: Socket, options: ChannelOptions) {
     this.#socket = socket
     this.#options = options
-    socket.on('data', (bytes: Buffer) => this.#take(bytes))
-    // An app that closed its end, or was killed: the process itself tells what became of it.
+    socket.on('data', (bytes: Buffer) => this.#onData(bytes))
+    // The exit is reported separately.
     socket.on('error', () => socket.destroy())
     socket.on('close', () => this.#ended())
     socket.on('end', () => this.#ended())
   }
 
   get word(): Word {
-    return this.#word
+    return this.#report
   }
 
   get isOpen(): boolean {
     return this.#open
   }
 
-  /** Lines that were too long, too many or none. */
+  /** Count of overlong, rate-limited and malformed lines. */
   get dropped(): number {
     return this.#lines.dropped
   }
 
-  /** False when nobody will read it. */
+  /** Returns false if the stream is closed or full. */
   send(line: string): boolean {
     if (!this.#open || !this.#socket.writable) return false
     if (this.#socket.writableLength > unreadBytesMax) return false
@@ -65,19 +65,19 @@ export class Channel {
     this.#socket.destroy()
   }
 
-  #take(bytes: Buffer): void {
+  #onData(bytes: Buffer): void {
     for (const line of this.#lines.push(bytes, performance.now())) {
-      const said = understand(line)
-      if (said === null) continue
-      const before = this.#word
-      this.#word = heard(before, said)
-      if (said.tag === 'ready' || said.tag === 'watchdog') this.#alive()
-      if (isNews(before, said)) this.#options.onSaid(said)
+      const message = understand(line)
+      if (message === null) continue
+      const before = this.#report
+      this.#report = heard(before, message)
+      if (message.tag === 'ready' || message.tag === 'watchdog') this.#resetWatchdog()
+      if (isNews(before, message)) this.#options.onSaid(message)
     }
   }
 
-  /** The silence is counted from READY or the first sign of life, never from the start. */
-  #alive(): void {
+  /** The watchdog starts at READY or the first ping, not at process start. */
+  #resetWatchdog(): void {
     const { watchdogMs, onSilent } = this.#options
     if (watchdogMs <= 0 || !this.#open) return
     if (this.#timer === null) this.#timer = setTimeout(onSilent, 2 * watchdogMs).unref()
@@ -91,7 +91,7 @@ export class Channel {
   }
 }
 
-/** Whether a line may be sent to an app: one verb of ours, one line, no longer than it may be. */
+/** Whether `line` is a single well-formed command within the length limit. */
 export function isSendable(line: string): boolean {
   return Buffer.byteLength(line) <= lineBytesMax && /^OTA=[a-z-]+(?::[^\p{Cc}]*)?$/u.test(line)
 }

@@ -1,3 +1,4 @@
+/** The launcher's configuration and the types of its protocol with the daemon. */
 import type { Backoff } from '../../cutover/keepalive.ts'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import type { Limits } from '../rights/limits.ts'
@@ -5,29 +6,29 @@ import type { AppUser } from '../rights/user.ts'
 import type { HoldCounts } from './hold/proxy.ts'
 import type { Said, Word } from './said.ts'
 
-/** What a launcher is started with; kept in `run/launch.json` for those who look. */
+/** Also written to `run/launch.json` for inspection. */
 export interface LaunchConfig {
   /** Absolute path of the home. */
   readonly home: string
   /** Program and arguments of the daemon. */
   readonly daemon: readonly string[]
-  /** Delay before the daemon is started again; 1 s to 60 s unless told. */
+  /** Daemon restart delay; 1 s to 60 s by default. */
   readonly backoff?: Backoff
   /** Where the output of the daemon goes: to ours, or nowhere. The app's goes to `log/app.log`. */
   readonly output?: 'inherit' | 'ignore'
-  /** Whom the app runs as; left out: whoever runs the launcher. */
+  /** The app user; defaults to the launcher's. */
   readonly user?: AppUser | null
   /** `host:port` that may be held; null or left out: any. */
   readonly addresses?: readonly string[] | null
-  /** How long the app may take to end with the launcher; 55 s unless told. */
+  /** Time for the app to stop at shutdown; 55 s by default. */
   readonly stopMs?: number
-  /** The daemon is kept new from a network of its own; null or left out: by its package alone. */
+  /** Enables self-update of the daemon. */
   readonly own?: OwnDaemon | null
 }
 
 /** The daemon that was installed with this launcher. */
 export interface OwnDaemon {
-  /** Its `bin/ota-node.js`; one of the words of `daemon`. */
+  /** Its `bin/ota-node.js`, as it appears in `daemon`. */
   readonly script: string
   readonly version: string
 }
@@ -35,19 +36,19 @@ export interface OwnDaemon {
 /** How the public addresses of an app are served. */
 export type Serving = 'relay' | 'hold' | 'pass'
 
-/** What a process gets beside its words: sockets, a control stream, a watchdog. */
+/** The sockets, control stream and watchdog that a process gets. */
 export interface Passing {
   /** 0: signals only; 1: sockets; 2: the control stream too. */
   readonly level: 0 | 1 | 2
-  /** `wait`: it serves nobody until it is sent `takeover`. */
+  /** `wait`: do not serve until `takeover`. */
   readonly mode: 'live' | 'wait'
   /** Names of listening sockets in order, each with its spare copies. */
   readonly sockets: readonly { readonly name: string; readonly spares: number }[]
-  /** 0: no sign of life is asked for. */
+  /** 0 disables the watchdog. */
   readonly watchdogMs: number
 }
 
-/** By which an app can ask to be ended. */
+/** The stop signals that an app can choose. */
 export const stopSignals = ['SIGTERM', 'SIGINT', 'SIGQUIT', 'SIGHUP', 'SIGUSR1', 'SIGUSR2'] as const
 
 /** How a process is to be started, ready but for its ports. */
@@ -62,7 +63,7 @@ export interface SpawnOrder {
   /** Names of the ports to choose; the first one is `${PORT}`. */
   readonly ports: readonly string[]
   readonly signal: (typeof stopSignals)[number]
-  /** With ports: requests wait while nobody serves. */
+  /** Queue requests while no process serves. */
   readonly hold?: boolean
   /** The ports that expect a PROXY protocol header, by name. */
   readonly proxyProtocol?: Readonly<Record<string, ProxyProtocol>>
@@ -75,7 +76,7 @@ export interface SpawnOrder {
 /** A slot as the launcher shows it in `hello` and `list`. */
 export interface SlotView {
   readonly release: string
-  /** Whose tree its process was started from: another one's once it was renewed. */
+  /** The release that the process started from; differs from `release` after `renew`. */
   readonly tree: string
   readonly gen: string
   /** `waiting`: about to be started, for the first time or again; `down`: ended and left so. */
@@ -87,11 +88,11 @@ export interface SlotView {
   readonly level: 0 | 1 | 2
   /** Whether it may serve; false: it waits for `takeover`. */
   readonly live: boolean
-  /** Number of its life in charge; null: it never was. */
+  /** Its incarnation number; null if it was never active. */
   readonly inc: number | null
-  /** What it said over its control stream; null: it has none. */
+  /** The state reported over the control stream, if it has one. */
   readonly word: Word | null
-  /** Its lines that were too long, too many or none. */
+  /** Count of dropped control lines. */
   readonly dropped: number
   /** The last output of its process; older launchers omit it. */
   readonly output?: string
@@ -120,7 +121,7 @@ export interface LauncherView {
   readonly renews?: true
   /** It can send PROXY protocol headers; an older launcher cannot. */
   readonly proxyProtocol?: true
-  /** What the holding process did; null: there is none. */
+  /** Counters of the hold proxy, if it runs. */
   readonly hold?: HoldCounts | null
 }
 
@@ -135,13 +136,13 @@ export type LauncherEvent = { readonly ev: number; readonly slot: 'a' | 'b' } & 
       readonly restarting: boolean
       /** Its last output; older launchers omit it. */
       readonly output?: string
-      /** The system ended it for want of memory: that of its own group, or of the machine. */
+      /** Set after an OOM kill: by its own cgroup limit or by the host. */
       readonly oom: 'own' | 'machine' | null
     }
   | { readonly what: 'ended'; readonly lost: number }
   | { readonly what: 'took-back'; readonly to: 'a' | 'b' }
   | { readonly what: 'said'; readonly said: Said }
-  /** It missed its sign of life twice. */
+  /** The watchdog expired. */
   | { readonly what: 'watchdog' }
   /** It closed its control stream. */
   | { readonly what: 'stream-closed' }

@@ -7,16 +7,13 @@ import { forgetPid, notePid } from './pids.ts'
 import { isSystemError } from '../failure.ts'
 import { signalGroup } from '../signal-group.ts'
 
-/** Ends that no restart can cure: wrong config, an era that is not supported. */
+/** Exit codes that a restart cannot fix: invalid config, unsupported era. */
 const finalCodes: readonly number[] = [2, 40]
 const stopGraceMs = 10_000
-/** A daemon of its own network that took no control by then is ended. */
-const greetMs = 60_000
-/**
- * Threads that unpack and store keep heaps of their own, which glibc never joins: two cost a
- * sixth less memory at the peak of a large fetch. Others pass over it.
- */
-const THRIFTY = { MALLOC_ARENA_MAX: '2' }
+/** A self-updated daemon is killed if it has not taken control by then. */
+const helloTimeoutMs = 60_000
+/** Limiting glibc's per-thread arenas saves a sixth of peak memory in a large fetch. */
+const MALLOC_ENV = { MALLOC_ARENA_MAX: '2' }
 
 /** Keeps the daemon running: started again after 1, 2, 4 … 60 s, unseen by the app. */
 export class DaemonKeeper {
@@ -24,39 +21,39 @@ export class DaemonKeeper {
   readonly #pids: string
   readonly #gaveUp: (code: number) => void
   readonly #missed: () => void
-  readonly #own: Succession | null
+  readonly #selector: Succession | null
   #child: ChildProcess | null = null
   #timer: NodeJS.Timeout | null = null
   #exits: readonly number[] = []
   #stopping = false
   #gone: (() => void) | null = null
   #isExchanged = false
-  #patience: NodeJS.Timeout | null = null
+  #helloTimer: NodeJS.Timeout | null = null
   starts = 0
 
   /** `gaveUp` is called with a code that no restart can cure. */
-  constructor(config: LaunchConfig, given: KeeperParts) {
+  constructor(config: LaunchConfig, deps: KeeperParts) {
     this.#config = config
-    this.#pids = given.pids
-    this.#gaveUp = given.gaveUp
-    this.#missed = given.missed
-    this.#own = given.own
+    this.#pids = deps.pids
+    this.#gaveUp = deps.gaveUp
+    this.#missed = deps.missed
+    this.#selector = deps.own
   }
 
   start(): void {
     const { daemon } = this.#config
-    if (this.#own === null) this.#spawn(daemon)
+    if (this.#selector === null) this.#spawn(daemon)
     else {
-      this.#own.program(daemon).then(
-        (words) => {
-          if (!this.#stopping) this.#spawn(words)
+      this.#selector.program(daemon).then(
+        (argv) => {
+          if (!this.#stopping) this.#spawn(argv)
         },
-        (error: unknown) => this.#refused(error)
+        (error: unknown) => this.#onSpawnError(error)
       )
     }
   }
 
-  /** Ends the daemon, and starts the one that is next at once. */
+  /** Stops the daemon and starts its successor at once. */
   exchange(): void {
     const pid = this.#child?.pid
     if (pid === undefined || this.#isExchanged) return
@@ -71,24 +68,24 @@ export class DaemonKeeper {
     try {
       child = spawn(program === process.execPath ? runningNode() : program, args, {
         cwd: this.#config.home,
-        env: { ...THRIFTY, ...process.env },
+        env: { ...MALLOC_ENV, ...process.env },
         detached: true,
         stdio: ['ignore', output, output]
       })
     } catch (error) {
-      this.#refused(error)
+      this.#onSpawnError(error)
       return
     }
     this.#child = child
-    if (child.pid !== undefined) this.#begun(child.pid)
-    child.once('error', () => this.#ended(child, null))
-    child.once('exit', (code) => this.#ended(child, code))
+    if (child.pid !== undefined) this.#onSpawn(child.pid)
+    child.once('error', () => this.#onExit(child, null))
+    child.once('exit', (code) => this.#onExit(child, code))
   }
 
-  /** No memory for another process, say: the app runs on, and it is tried again later. */
-  #refused(error: unknown): void {
+  /** A failed spawn, such as ENOMEM, is retried later while the app keeps running. */
+  #onSpawnError(error: unknown): void {
     if (!isSystemError(error)) throw error
-    if (!this.#stopping) this.#later()
+    if (!this.#stopping) this.#scheduleRestart()
   }
 
   /** SIGTERM, and SIGKILL after 10 s; resolves when it is gone. */
@@ -109,35 +106,35 @@ export class DaemonKeeper {
     clearTimeout(kill)
   }
 
-  #begun(pid: number): void {
+  #onSpawn(pid: number): void {
     notePid(this.#pids, 'daemon', pid)
-    if (this.#own?.started(pid) !== true) return
-    this.#patience = setTimeout(() => {
-      if (this.#own?.isGreeted === false) signalGroup(pid, 'SIGKILL')
-    }, greetMs)
+    if (this.#selector?.started(pid) !== true) return
+    this.#helloTimer = setTimeout(() => {
+      if (this.#selector?.isGreeted === false) signalGroup(pid, 'SIGKILL')
+    }, helloTimeoutMs)
   }
 
-  #ended(child: ChildProcess, code: number | null): void {
+  #onExit(child: ChildProcess, code: number | null): void {
     if (this.#child !== child) return
     this.#child = null
     forgetPid(this.#pids, 'daemon')
-    if (this.#patience !== null) clearTimeout(this.#patience)
+    if (this.#helloTimer !== null) clearTimeout(this.#helloTimer)
     this.#gone?.()
     if (this.#stopping) return
     const isFinal = code !== null && finalCodes.includes(code)
     const isExchanged = this.#isExchanged
     this.#isExchanged = false
-    if (isExchanged || this.#own?.exited(isFinal, Date.now()) === true) {
+    if (isExchanged || this.#selector?.exited(isFinal, Date.now()) === true) {
       this.#exits = []
       this.start()
       return
     }
     if (isFinal) this.#gaveUp(code)
-    this.#later()
+    this.#scheduleRestart()
     this.#missed()
   }
 
-  #later(): void {
+  #scheduleRestart(): void {
     this.#exits = noteExit(this.#exits, Date.now())
     const delayMs = backoffMs(this.#exits.length, this.#config.backoff ?? usualBackoff)
     this.#timer = setTimeout(() => this.start(), delayMs)
@@ -147,8 +144,8 @@ export class DaemonKeeper {
 export interface KeeperParts {
   readonly pids: string
   readonly gaveUp: (code: number) => void
-  /** It ended by itself, and is started again in a while. */
+  /** Called after an unexpected exit. */
   readonly missed: () => void
-  /** Says which daemon is started; null: always the one that was installed. */
+  /** Chooses the daemon; null always runs the packaged one. */
   readonly own: Succession | null
 }

@@ -7,7 +7,6 @@ import { Relay } from './relay.ts'
 import type { RawSocket } from './raw.ts'
 import { backlogUsual, sameAddress, Sockets } from './sockets.ts'
 
-/** Who stands in a slot, as the front sees it. */
 export interface InCharge {
   readonly key: string
   readonly serving: Serving | 'none'
@@ -21,9 +20,8 @@ export interface FrontOptions {
 }
 
 /**
- * The public addresses of a home and who accepts there: the launcher itself (relay), the holding
- * process, or the app, which is passed the very sockets. From one to the other the socket stays
- * open: it is copied, never bound anew.
+ * Owns the public addresses and decides whether the relay, the hold proxy or the app accepts on
+ * them. A change of mode duplicates the socket and never rebinds it.
  */
 export class Front {
   readonly #options: FrontOptions
@@ -57,8 +55,8 @@ export class Front {
   }
 
   /**
-   * Opens `host:port` under `name` and returns the address in force; twice the same is once, a new
-   * address takes the place of the one before. Rejects with the system's error if it is taken.
+   * Listens under `name` and returns the bound address. Idempotent; a new address replaces the old
+   * one. Rejects with the system error if it is in use.
    */
   async listen(
     name: string,
@@ -70,15 +68,15 @@ export class Front {
     }: {
       readonly how: Serving
       readonly backlog?: number | undefined
-      /** With `hold`: how long a request may wait while nobody serves; absent: as before. */
+      /** With `hold`: how long a request may be queued. Absent: unchanged. */
       readonly waitMs?: number | undefined
     }
   ): Promise<string> {
     return await this.#queue.run(async () => {
       const actual =
         how === 'relay'
-          ? await this.#relayed(name, address, backlog)
-          : await this.#held(name, address, backlog)
+          ? await this.#listenForRelay(name, address, backlog)
+          : await this.#listenForPassing(name, address, backlog)
       this.#addresses.set(name, actual)
       if (waitMs !== undefined) this.#hold.wait(waitMs)
       const serving = this.#options.inCharge()?.serving
@@ -87,7 +85,6 @@ export class Front {
     })
   }
 
-  /** Lets an address go. */
   unlisten(name: string): void {
     this.#relay.close(name)
     this.#hold.close(name)
@@ -95,31 +92,28 @@ export class Front {
     this.#addresses.delete(name)
   }
 
-  /**
-   * Another one is in charge, or nobody: the right one accepts from now on. Resolves when nothing
-   * held back is on its way to the one before.
-   */
+  /** Applies a change of the active slot. With none active, waits for held requests in flight. */
   async turn(): Promise<void> {
-    const { failed, inCharge } = this.#options
-    const now = inCharge()
-    if (now !== null) this.#relay.endStall()
+    const { failed, inCharge: activeSlot } = this.#options
+    const active = activeSlot()
+    if (active !== null) this.#relay.endStall()
     // After a change from `hold` to `bytes` the holding process still has clients to serve.
-    if (now?.serving === 'hold' || now?.serving === 'relay') {
-      this.#hold.flow(now.key, plainPorts(now.target))
+    if (active?.serving === 'hold' || active?.serving === 'relay') {
+      this.#hold.flow(active.key, plainPorts(active.target))
     } else await this.#hold.hold()
-    if (now === null || now.serving === 'none') return
+    if (active === null || active.serving === 'none') return
     this.#queue
-      .run(async () => await this.#arrange(now))
+      .run(async () => await this.#arrange(active))
       .catch((error: unknown) => {
         if (!(error instanceof Error)) throw error
-        failed(now.key, error)
+        failed(active.key, error)
       })
   }
 
   /** Drains a process in both proxies; resolves with the number of requests cut off. */
   async drain(key: string, target: Target, limits: Patience): Promise<number> {
-    const held = this.#hold.drain(key, limits)
-    return (await this.#relay.drain(target, limits)) + (await held)
+    const current = this.#hold.drain(key, limits)
+    return (await this.#relay.drain(target, limits)) + (await current)
   }
 
   /** Takes no more connections; the holding process ends with `stop`. */
@@ -132,30 +126,30 @@ export class Front {
     this.#hold.stop()
   }
 
-  async #relayed(name: string, address: string, backlog: number): Promise<string> {
-    const held = this.#addresses.get(name)
-    const isOpen = held !== undefined && sameAddress(held, address)
-    if (isOpen && this.#relay.socket(name) !== null) return held
+  async #listenForRelay(name: string, address: string, backlog: number): Promise<string> {
+    const current = this.#addresses.get(name)
+    const isOpen = current !== undefined && sameAddress(current, address)
+    if (isOpen && this.#relay.socket(name) !== null) return current
     const isPassed = this.#sockets.descriptor(name) !== undefined && isOpen
     if (!isPassed && !this.#sockets.isGiven(name)) {
       return await this.#relay.open(name, address, backlog)
     }
     const { serving } = this.#options.inCharge() ?? { serving: 'none' }
-    // Whoever has the sockets now goes on accepting until another one is in charge.
-    if (isPassed && (serving === 'pass' || serving === 'hold')) return held
-    const at = held ?? (await this.#sockets.listen(name, address, backlog))
+    // The current holder keeps accepting until the active slot changes.
+    if (isPassed && (serving === 'pass' || serving === 'hold')) return current
+    const at = current ?? (await this.#sockets.listen(name, address, backlog))
     await this.#accept(name)
     return at
   }
 
-  /** A socket to be passed on: the one there is, whoever accepts on it, or a new one. */
-  async #held(name: string, address: string, backlog: number): Promise<string> {
-    const held = this.#addresses.get(name)
+  /** Reuses or binds a socket that can be passed on. */
+  async #listenForPassing(name: string, address: string, backlog: number): Promise<string> {
+    const current = this.#addresses.get(name)
     const socket = this.#relay.socket(name)
     const isHeld = this.#sockets.descriptor(name) !== undefined
-    if (!isHeld && socket !== null && held !== undefined && sameAddress(held, address)) {
+    if (!isHeld && socket !== null && current !== undefined && sameAddress(current, address)) {
       await this.#sockets.adopt(name, socket)
-      return held
+      return current
     }
     return await this.#sockets.listen(name, address, backlog)
   }

@@ -5,10 +5,10 @@ import { rawOf } from './raw.ts'
  * `lend.js listen BACKLOG`: descriptor 3 begins to listen, and this process ends before it could
  * accept anything. `lend.js copy`: sends back the socket it is sent, which is a copy then.
  */
-const [word = '', backlog = ''] = process.argv.slice(2)
-if (word === 'listen') {
+const [command = '', backlog = ''] = process.argv.slice(2)
+if (command === 'listen') {
   const socket = rawOf(3)
-  // The loop that would accept never turns.
+  // Exit before the event loop can accept a connection.
   process.exit(typeof socket === 'number' ? -socket : -socket.listen(Number(backlog)))
 }
 process.once('message', (_message, socket) => {

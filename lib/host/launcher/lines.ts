@@ -1,11 +1,8 @@
 import type { Socket } from 'node:net'
 import { socketLineBytesMax } from '../../base/limits.ts'
 
-/**
- * JSON lines on a socket, at most 64 KiB each; a longer or an unreadable one ends the connection,
- * since nothing after it can be trusted to be where it seems.
- */
-export function onLines(socket: Socket, take: (value: Record<string, unknown>) => void): void {
+/** Reads JSON lines of up to 64 KiB. An overlong or invalid line closes the connection. */
+export function onLines(socket: Socket, onValue: (value: Record<string, unknown>) => void): void {
   let rest = ''
   socket.setEncoding('utf8')
   socket.on('data', (text: string) => {
@@ -18,12 +15,12 @@ export function onLines(socket: Socket, take: (value: Record<string, unknown>) =
         socket.destroy()
         return
       }
-      take(value)
+      onValue(value)
     }
   })
 }
 
-/** Writes one value; a closed socket takes nothing and says nothing. */
+/** Writes one value; does nothing on a closed socket. */
 export function sendLine(socket: Socket, value: object): void {
   if (socket.writable) socket.write(JSON.stringify(value) + '\n')
 }

@@ -2,7 +2,7 @@ import { connect, type Socket } from 'node:net'
 import type { ProxyProtocol } from '../../records/ota-json/types.ts'
 import { proxyHeader } from './proxy-protocol.ts'
 
-/** A running process that takes connections: its ports by name, and what passed. */
+/** A process that receives relayed connections. */
 export interface Target {
   readonly ports: Readonly<Record<string, number>>
   /** The ports that expect a PROXY protocol header, by name. */
@@ -13,7 +13,6 @@ export interface Target {
   served: boolean
 }
 
-/** Where a process accepts. */
 export interface Way {
   readonly host: string
   readonly port: number
@@ -21,7 +20,7 @@ export interface Way {
 }
 
 export interface LinkOptions {
-  /** Who is in charge now; null: wait. */
+  /** The active process; null means wait. */
   readonly target: () => Target | null
   /** How to reach it; null: not yet. */
   readonly way: (target: Target) => Way | null
@@ -33,15 +32,14 @@ export interface LinkOptions {
 }
 
 const retryMs = 20
-/** Until then a connection without a request is taken for a new one, not for one that rests. */
+/** For this long, a connection without a request counts as new rather than idle. */
 const firstMs = 5_000
 /** Bytes within this time mean that an answer is still flowing. */
 const flowingMs = 20
 
 /**
- * One client's connection and its way to the app's own port. As long as no byte has passed either
- * way, a failed attempt is repeated against whoever is in charge then: a hand-over or a take-back
- * in that moment costs time, not the connection.
+ * Relays one client connection to the app. Until a byte has passed, a failed attempt is retried
+ * against the active process, so a hand-over or rollback only delays it.
  */
 export class Link {
   readonly #client: Socket
@@ -55,8 +53,8 @@ export class Link {
   #requestOpen = false
   #requests = 0
   #isClosing = false
-  #isHeard = false
-  #over = false
+  #isForwarding = false
+  #finished = false
 
   constructor(client: Socket, options: LinkOptions) {
     this.#client = client
@@ -79,35 +77,35 @@ export class Link {
   }
 
   /**
-   * Whether it can go: no byte passed for `quietMs` and no request waits for its answer. The first
-   * request of a new connection may be late; another process can have it as well.
+   * True after `quietMs` without traffic or an open request. An unused connection gets longer,
+   * unless another process can take it.
    */
   isIdle(quietMs: number): boolean {
-    const restsMs = performance.now() - this.#lastMs
-    if (this.#isUnused) return this.#isElsewhere || restsMs >= Math.max(firstMs, quietMs)
+    const idleMs = performance.now() - this.#lastMs
+    if (this.#isUnused) return this.#canMove || idleMs >= Math.max(firstMs, quietMs)
     // A response that waits for a slow client is still in progress.
-    return !this.#requestOpen && !this.#client.writableNeedDrain && restsMs >= quietMs
+    return !this.#requestOpen && !this.#client.writableNeedDrain && idleMs >= quietMs
   }
 
-  /** Nobody has said anything yet. */
+  /** No byte has passed in either direction. */
   get #isUnused(): boolean {
     return this.#bytesUp + this.#bytesDown === 0 && !this.#client.readableEnded
   }
 
-  /** Another process is in charge and can be reached from here. */
-  get #isElsewhere(): boolean {
-    const { target, way } = this.#options
+  /** Another process is active and reachable. */
+  get #canMove(): boolean {
+    const { target, way: address } = this.#options
     const now = target()
     const isLate = performance.now() >= this.#deadline
-    return now !== null && now !== this.#target && way(now) !== null && !isLate
+    return now !== null && now !== this.#target && address(now) !== null && !isLate
   }
 
   /**
-   * Ends it; counts as lost if a request was under way. One on which nobody has said anything yet
-   * is not ended but passed on to who is in charge now: its request may be on its way.
+   * Closes the connection, counting an open request as lost. An unused connection moves to the
+   * active process instead, because its request may be in transit.
    */
   cut(): void {
-    if (this.#target !== null && this.#isUnused && this.#isElsewhere) {
+    if (this.#target !== null && this.#isUnused && this.#canMove) {
       this.#client.pause()
       this.#upstream?.destroy()
       return
@@ -121,15 +119,15 @@ export class Link {
   }
 
   #attempt(): void {
-    if (this.#over) return
+    if (this.#finished) return
     const target = this.#options.target()
-    const way = target === null ? null : this.#options.way(target)
-    if (target === null || way === null) {
+    const address = target === null ? null : this.#options.way(target)
+    if (target === null || address === null) {
       if (target === null) this.#options.stalled()
-      this.#again()
+      this.#retry()
       return
     }
-    const { host, port, proxyProtocol } = way
+    const { host, port, proxyProtocol } = address
     const upstream = connect({ host, port, allowHalfOpen: true, noDelay: true })
     this.#upstream = upstream
     let failed = false
@@ -156,7 +154,7 @@ export class Link {
   }
 
   #join(target: Target, upstream: Socket): void {
-    if (this.#over) {
+    if (this.#finished) {
       upstream.destroy()
       return
     }
@@ -178,19 +176,19 @@ export class Link {
       }
     })
     upstream.on('end', () => {
-      // A close before any byte may still be repeated; only what was answered is an end.
+      // A close before any byte can still be retried.
       if (this.#bytesUp + this.#bytesDown > 0) this.#client.end()
       else upstream.destroy()
     })
-    if (!this.#isHeard) this.#hear()
+    if (!this.#isForwarding) this.#forwardClient()
     this.#client.resume()
   }
 
-  /** Once, whoever it is joined to: what a client says is for the one it is joined to then. */
-  #hear(): void {
-    this.#isHeard = true
+  /** Attached once; forwards to whichever upstream is current. */
+  #forwardClient(): void {
+    this.#isForwarding = true
     this.#client.on('data', (bytes) => {
-      if (this.#over) return
+      if (this.#finished) return
       const upstream = this.#upstream
       const isNewRequest = !this.#requestOpen
       if (isNewRequest) this.#requests++
@@ -209,14 +207,14 @@ export class Link {
   }
 
   #failed(upstream: Socket): void {
-    if (this.#over || this.#upstream !== upstream) return
+    if (this.#finished || this.#upstream !== upstream) return
     const target = this.#target
     this.#target = null
     target?.links.delete(this)
     if (this.#bytesUp + this.#bytesDown === 0 && !this.#client.readableEnded) {
       this.#client.pause()
       if (target !== null) target.counts.connections--
-      this.#again()
+      this.#retry()
       return
     }
     if (this.#requestOpen && target !== null) target.counts.lost++
@@ -225,7 +223,7 @@ export class Link {
     this.#finish()
   }
 
-  #again(): void {
+  #retry(): void {
     if (performance.now() >= this.#deadline) {
       this.#options.refused()
       this.#client.destroy()
@@ -236,8 +234,8 @@ export class Link {
   }
 
   #finish(): void {
-    if (this.#over) return
-    this.#over = true
+    if (this.#finished) return
+    this.#finished = true
     this.#target?.links.delete(this)
     this.#upstream?.destroy()
     this.#client.destroySoon()

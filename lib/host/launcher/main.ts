@@ -34,11 +34,11 @@ import { whyNotAlone } from './alone/why-not.ts'
 const strayGraceMs = 1_000
 /** Limits the drain at shutdown, because many service managers wait only a minute. */
 const stopMs = 55_000
-const usualEnding: Ending = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
+const defaultShutdown: Ending = { drain: { lingerMs: 1_500, drainMaxMs: 30_000 }, graceMs: 5_000 }
 
 /**
- * The launcher of one home: it holds the public ports, the app's processes and the daemon, and is
- * never replaced while they live. It decides nothing but restarts and an armed take-back.
+ * Owns a home's public ports, app processes and daemon, and is never replaced while they run. It
+ * decides only restarts and an armed rollback.
  */
 export class Launcher {
   readonly #config: LaunchConfig
@@ -47,18 +47,18 @@ export class Launcher {
   readonly #pids: string
   readonly #slots: Readonly<Record<'a' | 'b', AppSlot>>
   readonly #front: Front
-  readonly #rights: Rights
-  readonly #permission: Permission
+  readonly #confinement: Rights
+  readonly #guard: Permission
   #inc: Incarnation | null = null
   #output: OutputLog | null = null
   readonly #server: ControlServer
   readonly #daemon: DaemonKeeper
-  readonly #own: Succession | null
-  readonly #standIn: StandIn
-  #place: Place | null = null
+  readonly #selector: Succession | null
+  readonly #fallback: StandIn
+  #lock: Place | null = null
   #routed: 'a' | 'b' | null = null
   #armed: { on: 'a' | 'b'; to: 'a' | 'b' } | null = null
-  #ending: Ending = usualEnding
+  #ending: Ending = defaultShutdown
   #stopped: Promise<void> | null = null
   #end: (code: number) => void = () => undefined
   /** Resolves with the exit code of the launcher. */
@@ -72,36 +72,33 @@ export class Launcher {
     this.ended = new Promise((resolve) => {
       this.#end = resolve
     })
-    this.#rights = new Rights(config.user)
-    this.#permission = new Permission(config)
+    this.#confinement = new Rights(config.user)
+    this.#guard = new Permission(config)
     this.#slots = { a: this.#slot('a'), b: this.#slot('b') }
     this.#front = new Front({
       pids: this.#pids,
-      inCharge: () => this.#inCharge(),
+      inCharge: () => this.#activeSlot(),
       failed: (slot, error) => log('front-failed', { slot, message: error.message })
     })
     this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
-    this.#own = this.#succession()
+    this.#selector = this.#createSelector()
     const gaveUp = (code: number): void => this.#gaveUp(code)
-    this.#standIn = new StandIn({
+    this.#fallback = new StandIn({
       home: config.home,
       log,
       start: async (app) => await this.#startAlone(app)
     })
-    const missed = (): void => this.#standIn.missed()
-    this.#daemon = new DaemonKeeper(config, { pids: this.#pids, gaveUp, missed, own: this.#own })
+    const missed = (): void => this.#fallback.missed()
+    this.#daemon = new DaemonKeeper(config, { pids: this.#pids, gaveUp, missed, own: this.#selector })
   }
 
-  /**
-   * Ends what an earlier launcher left behind, takes its place and starts the daemon. `LOCKED` if a
-   * launcher of this home is running.
-   */
+  /** Locks the home, stops leftover processes and starts the daemon. Throws `LOCKED`. */
   async start(): Promise<void> {
     mkdirSync(this.#run, { recursive: true, mode: 0o700 })
-    this.#place = takePlace(this.#run)
+    this.#lock = takePlace(this.#run)
     const running = livingPid(this.#run, 'launcher.pid')
-    if (this.#place === null || (running !== null && running !== process.pid)) {
-      this.#place?.leave()
+    if (this.#lock === null || (running !== null && running !== process.pid)) {
+      this.#lock?.leave()
       const by = running === null ? 'another launcher' : `process ${running}`
       throw new OtaError('LOCKED', `"${this.#config.home}" is run by ${by}`, {
         hint: 'stop it first, or give this app a home of its own',
@@ -114,16 +111,16 @@ export class Launcher {
     if (this.#stopped !== null) return
     this.#inc = new Incarnation(this.#config.home)
     this.#output = new OutputLog(join(this.#config.home, 'log'), 'app')
-    await this.#rights.look()
-    const said = JSON.stringify(this.#config)
-    ifPossible(() => writeFileSync(join(this.#run, 'launch.json'), said, { mode: 0o600 }))
+    await this.#confinement.look()
+    const json = JSON.stringify(this.#config)
+    ifPossible(() => writeFileSync(join(this.#run, 'launch.json'), json, { mode: 0o600 }))
     await this.#server.listen(socketPath(this.#run, 'launcher.sock'))
-    await this.#own?.open()
-    this.#standIn.wait()
+    await this.#selector?.open()
+    this.#fallback.wait()
     this.#daemon.start()
   }
 
-  /** Lets the app finish, ends it and the daemon; twice is once. */
+  /** Drains and stops the app and the daemon. Idempotent. */
   async stop(code = 0): Promise<void> {
     this.#stopped ??= this.#stop(code)
     await this.#stopped
@@ -132,8 +129,8 @@ export class Launcher {
   async #stop(code: number): Promise<void> {
     this.#front.close()
     this.#server.close()
-    this.#own?.close()
-    this.#standIn.over()
+    this.#selector?.close()
+    this.#fallback.over()
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const allMs = this.#config.stopMs ?? stopMs
     const ends = slots.map(async (slot) => await slot.end({ ...slot.ending, allMs }))
@@ -141,26 +138,26 @@ export class Launcher {
     this.#front.stop()
     this.#output?.close()
     forgetPid(this.#run, 'launcher.pid')
-    this.#place?.leave()
+    this.#lock?.leave()
     this.#end(code)
   }
 
   #gaveUp(code: number): void {
     const isServing = Object.values(this.#slots).some((slot) => slot.target !== null)
-    // A daemon that cannot start must not end an app that runs, nor keep one from it that ran.
+    // A daemon that cannot start must not stop the app or keep it from restarting.
     if (isServing && code === 2) return
     if (code !== 2) void this.stop(code)
     else {
-      void this.#standIn.start().then((isStarted) => {
+      void this.#fallback.start().then((isStarted) => {
         if (!isStarted) void this.stop(code)
       })
     }
   }
 
-  /** As a daemon would: addresses first, then the app, and connections go there. */
+  /** Starts the app without a daemon. */
   async #startAlone({ order, listens, ending }: KeptApp): Promise<void> {
     try {
-      for (const asked of listens) await this.#listen(asked)
+      for (const request of listens) await this.#listen(request)
       this.#ending = ending
       await this.#spawn('a', order, true)
       await this.#route('a')
@@ -177,22 +174,22 @@ export class Launcher {
       incarnation: { raise: () => this.#counter().raise(), last: () => this.#counter().last },
       socket: (socket) => this.#front.descriptor(socket),
       output: (bytes) => this.#output?.write(bytes),
-      dress: async (order) => await this.#rights.dress(name, order),
+      dress: async (order) => await this.#confinement.dress(name, order),
       drain: async (target, how) => await this.#front.drain(name, target, how),
-      sweep: async () => await this.#rights.sweep(name),
-      oom: async (signal) => await this.#rights.oom(name, signal),
-      onExit: () => this.#takeBack(name),
-      news: (news) => {
-        this.#log(`slot-${news.what}`, { slot: name })
-        // A slot in charge that started anew has other ports.
-        if (news.what === 'started' && this.#routed === name) void this.#front.turn()
-        this.#server.tell(news)
-        this.#own?.look()
+      sweep: async () => await this.#confinement.sweep(name),
+      oom: async (signal) => await this.#confinement.oom(name, signal),
+      onExit: () => this.#rollBack(name),
+      news: (event) => {
+        this.#log(`slot-${event.what}`, { slot: name })
+        // A restarted process has new ports.
+        if (event.what === 'started' && this.#routed === name) void this.#front.turn()
+        this.#server.tell(event)
+        this.#selector?.look()
       }
     })
   }
 
-  #succession(): Succession | null {
+  #createSelector(): Succession | null {
     const { own = null, home } = this.#config
     if (own === null) return null
     return new Succession({
@@ -210,14 +207,14 @@ export class Launcher {
     return this.#inc
   }
 
-  #inCharge(): InCharge | null {
+  #activeSlot(): InCharge | null {
     const target = this.#routed === null ? null : this.#slots[this.#routed].target
     if (this.#routed === null || target === null) return null
     return { key: this.#routed, serving: this.#slots[this.#routed].serving, target }
   }
 
-  /** Without the daemon and without a disk in the way: the old version is warm. */
-  #takeBack(exited: 'a' | 'b'): boolean {
+  /** Switches to the warm old version without needing the daemon or the disk. */
+  #rollBack(exited: 'a' | 'b'): boolean {
     const armed = this.#armed
     if (armed === null || armed.on !== exited) return false
     this.#armed = null
@@ -238,8 +235,8 @@ export class Launcher {
     const { slot, restart } = request
     switch (verb) {
       case 'hello':
-        this.#standIn.over()
-        this.#own?.greeted()
+        this.#fallback.over()
+        this.#selector?.greeted()
         return this.#view()
       case 'list':
         return this.#view()
@@ -250,14 +247,14 @@ export class Launcher {
         return {}
       case 'spawn':
         await this.#spawn(slotOf(slot), orderOf(request['run']), restart === true)
-        this.#noteKept(slotOf(slot))
+        this.#saveApp(slotOf(slot))
         return {}
       case 'renew':
         this.#renew(slotOf(slot), orderOf(request['run']))
         return {}
       case 'keep':
         this.#slots[slotOf(slot)].keep(restart === true)
-        this.#noteKept(slotOf(slot))
+        this.#saveApp(slotOf(slot))
         return {}
       case 'send':
         return { sent: this.#send(slotOf(slot), textOf(request, 'line')) }
@@ -285,7 +282,7 @@ export class Launcher {
     }
   }
 
-  /** The answer goes first: whoever asked ends with us. `keep`: the app goes on by itself. */
+  /** Replies first, because the daemon stops too. With `keep` the app keeps running. */
   #quit(keep: boolean): object {
     const slots = Object.values(this.#slots).filter((slot) => !slot.isFree)
     const app = keep ? slots[0] : undefined
@@ -301,30 +298,30 @@ export class Launcher {
 
   async #listen(request: Record<string, unknown>): Promise<string> {
     const address = textOf(request, 'addr')
-    this.#permission.toListen(address)
+    this.#guard.toListen(address)
     const backlog = backlogOf(request['backlog'])
     const how = servingOf(request['how'])
     const waitMs = waitOf(request['waitMs'])
     const name = textOf(request, 'name')
     const held = await this.#front.listen(name, address, { how, backlog, waitMs })
-    this.#standIn.listens(name, { name, addr: address, how, backlog, waitMs })
+    this.#fallback.listens(name, { name, addr: address, how, backlog, waitMs })
     return held
   }
 
   #unlisten(name: string): void {
     this.#front.unlisten(name)
-    this.#standIn.unlistens(name)
+    this.#fallback.unlistens(name)
   }
 
-  #noteKept(name: 'a' | 'b'): void {
+  #saveApp(name: 'a' | 'b'): void {
     const { kept, ending } = this.#slots[name]
-    if (kept !== null) this.#standIn.note(kept, ending)
+    if (kept !== null) this.#fallback.note(kept, ending)
   }
 
   #endSlot(name: 'a' | 'b', how: Ending): void {
     const slot = this.#slots[name]
     const release = slot.view()?.release
-    if (release !== undefined) this.#standIn.ended(release)
+    if (release !== undefined) this.#fallback.ended(release)
     void slot.end(how)
   }
 
@@ -333,10 +330,10 @@ export class Launcher {
     return this.#slots[name].say(line)
   }
 
-  /** A broken daemon starts nothing but what lies in a version folder of this home. */
+  /** Even a compromised daemon can start programs only in a version folder. */
   async #spawn(name: 'a' | 'b', order: SpawnOrder, restart: boolean): Promise<void> {
     const slot = this.#slots[name]
-    this.#permission.toSpawn(order)
+    this.#guard.toSpawn(order)
     if (this.#stopped !== null) throw new OtaError('HELD', 'the launcher is stopping')
     if (!slot.isFree) {
       const held = slot.view()
@@ -349,26 +346,25 @@ export class Launcher {
     try {
       await slot.start(order, restart)
     } catch (error) {
-      // Who asked is gone, and who came after it saw a start under way.
+      // If the daemon changed meanwhile, the new one is waiting for this start.
       const errno = errnoOf(error) ?? 'unknown'
-      const news = { slot: name, what: 'spawn-failed', errno } as const
-      if (terms !== this.#server.terms) this.#server.tell(news)
+      const event = { slot: name, what: 'spawn-failed', errno } as const
+      if (terms !== this.#server.terms) this.#server.tell(event)
       throw error
     }
   }
 
-  /** What is started next is judged like what is started now. */
   #renew(name: 'a' | 'b', order: SpawnOrder): void {
-    this.#permission.toSpawn(order)
+    this.#guard.toSpawn(order)
     if (!this.#slots[name].renew(order)) throw new OtaError('HELD', `nothing runs in slot ${name}`)
   }
 
-  /** If what it waits for has happened already, it happens now. */
+  /** Rolls back at once if the process has already exited. */
   #arm(on: 'a' | 'b', to: 'a' | 'b'): void {
     this.#armed = { on, to }
-    // The number of the life that a take-back begins is durable before it is needed.
+    // Persist the rollback's incarnation number in advance.
     if (this.#slots[to].hasStream) this.#counter().reserve()
-    if (this.#slots[on].target === null) this.#takeBack(on)
+    if (this.#slots[on].target === null) this.#rollBack(on)
   }
 
   #view(): LauncherView {

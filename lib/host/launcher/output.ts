@@ -32,9 +32,8 @@ export interface OutputBounds {
 }
 
 /**
- * What the app prints, in `log/NAME.log` and a few older files beside it (`NAME.log.1` is the
- * newest of them): however much it prints, its disk is bounded. A disk that takes nothing loses
- * output, never the app.
+ * Writes app output to the rotating `log/NAME.log`. A disk error loses output but never stops the
+ * app.
  */
 export class OutputLog {
   readonly #path: string
@@ -54,7 +53,7 @@ export class OutputLog {
       if (this.#bytes > 0 && this.#bytes + bytes.byteLength > this.#bounds.fileBytesMax) {
         this.#rotate()
       }
-      // One burst larger than a whole file: its end says most.
+      // Keep the end of a chunk that exceeds a whole file.
       const kept = bytes.subarray(Math.max(0, bytes.byteLength - this.#bounds.fileBytesMax))
       if (this.#file !== null) this.#bytes += writeSync(this.#file, kept)
     } catch (error) {

@@ -1,11 +1,11 @@
 import type { DrainLimits } from './stall.ts'
 
-/** How the connections of a process come to their end. */
+/** Time limits for draining a process's connections. */
 export interface Patience extends DrainLimits {
   readonly lingerMs: number
 }
 
-/** The same patience, in no more time than there is. */
+/** Shortens the timeouts to fit in `allMs`. */
 export function within({ lingerMs, drainMaxMs, ...rest }: Patience, allMs: number): Patience {
   const linger = Math.min(lingerMs, allMs)
   return { ...rest, lingerMs: linger, drainMaxMs: Math.min(drainMaxMs, allMs - linger) }

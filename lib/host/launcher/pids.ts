@@ -1,3 +1,4 @@
+/** PID files, which let a new launcher find the processes of an earlier one. */
 import { execFileSync } from 'node:child_process'
 import { mkdirSync, readdirSync, readFileSync, rmSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,16 +14,13 @@ export interface StopOptions {
 
 interface PidFile {
   readonly pid: number
-  /** Start time as the system tells it: a number used again is another process. */
+  /** Process start time, to detect PID reuse. */
   readonly start: string
-  /** Which start of the machine that time counts from; null: it does not say. */
+  /** The boot ID, if the system has one. */
   readonly boot: string | null
 }
 
-/**
- * Notes that `pid` is ours, so that a launcher after us can end it. A disk that takes no note must
- * not cost the process, nor the launcher, and with it the app.
- */
+/** Best effort: a disk error must not stop the launcher or the app. */
 export function notePid(folder: string, name: string, pid: number, stop?: StopOptions): void {
   const start = startTime(pid)
   if (start === null) return
@@ -37,10 +35,10 @@ export function forgetPid(folder: string, name: string): void {
   ifPossible(() => rmSync(join(folder, name), { force: true }))
 }
 
-/** The process noted under `name`, if it still is the one that was noted. */
+/** The recorded PID, if that same process still runs. */
 export function livingPid(folder: string, name: string): number | null {
-  const noted = readPidFile(join(folder, name))
-  return noted !== null && startTime(noted.pid) === noted.start ? noted.pid : null
+  const recorded = readPidFile(join(folder, name))
+  return recorded !== null && startTime(recorded.pid) === recorded.start ? recorded.pid : null
 }
 
 /** Every pid file in `folder`; `pid` is null where the process is gone. */
@@ -48,8 +46,8 @@ export function notedProcesses(
   folder: string
 ): readonly { name: string; pid: number | null; stop: StopOptions | null }[] {
   return listed(folder).map((name) => {
-    const { signal: noted, graceMs } = parsed(readOrNull(join(folder, name)) ?? '')
-    const signal = stopSignals.find((one) => one === noted)
+    const { signal: recorded, graceMs } = parsed(readOrNull(join(folder, name)) ?? '')
+    const signal = stopSignals.find((one) => one === recorded)
     const stop = signal !== undefined && typeof graceMs === 'number' ? { signal, graceMs } : null
     return { name, pid: livingPid(folder, name), stop }
   })
@@ -60,7 +58,7 @@ export function startedAt(folder: string, name: string): number {
   return statSync(join(folder, name), { throwIfNoEntry: false })?.mtimeMs ?? 0
 }
 
-/** When `pid` started, in the system's own words; null if it does not run. */
+/** An opaque start time; null if the process is not running. */
 export function startTime(pid: number): string | null {
   if (process.platform === 'linux') {
     const stat = readOrNull(`/proc/${pid}/stat`)
@@ -86,12 +84,11 @@ function readPidFile(path: string): PidFile | null {
   const text = readOrNull(path)
   const { pid, start, boot = bootId() } = text === null ? {} : parsed(text)
   const valid = Number.isSafeInteger(pid) && typeof pid === 'number' && pid > 1
-  // After a power cut another process may have the same number and the same time since the start.
-  const isOfNow = boot === bootId()
-  return valid && isOfNow && typeof start === 'string' ? { pid, start, boot: bootId() } : null
+  // After a reboot another process may have the same PID and start time.
+  const isSameBoot = boot === bootId()
+  return valid && isSameBoot && typeof start === 'string' ? { pid, start, boot: bootId() } : null
 }
 
-/** What this start of the machine is called; null where it has no name. */
 function bootId(): string | null {
   return readOrNull('/proc/sys/kernel/random/boot_id')?.trim() ?? null
 }

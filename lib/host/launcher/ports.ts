@@ -1,6 +1,6 @@
+/** Allocates the app's private ports and exposes them as variables. */
 import { createServer } from 'node:net'
 
-/** A port nobody uses at this moment. */
 export async function freePort(): Promise<number> {
   return await new Promise((resolve, reject) => {
     const server = createServer()
@@ -13,7 +13,7 @@ export async function freePort(): Promise<number> {
   })
 }
 
-/** Whether somebody listens on one of these ports of this machine. */
+/** Whether any of these loopback ports is in use. */
 export async function someTaken(ports: readonly number[]): Promise<boolean> {
   for (const port of ports) {
     const taken = await new Promise<boolean>((resolve) => {

@@ -1,8 +1,8 @@
 import * as net from 'node:net'
 
 /**
- * The two things Node does with sockets that its documentation leaves out: binding without
- * accepting, and the number behind a socket. A test fails when a version of Node drops them.
+ * Wraps two undocumented Node features: binding without accepting, and a socket's descriptor. A
+ * test fails if Node drops them.
  */
 
 /** A socket as Node's core holds it. */
@@ -32,7 +32,7 @@ export function bindRaw(host: string, port: number): RawSocket | number {
   return create(host, port, host.includes(':') ? 6 : 4)
 }
 
-/** The socket that this process was given under a number. */
+/** Wraps an inherited descriptor. */
 export function rawOf(fd: number): RawSocket | number {
   return create(null, null, null, fd)
 }
@@ -65,6 +65,6 @@ function create(...how: Parameters<Create>): RawSocket | number {
 
 function creator(): Create | null {
   const found: unknown = Object.entries(net).find(([key]) => key === '_createServerHandle')?.[1]
-  // Typed by what it is called with, as the test of it does.
+  // The signature is covered by a test.
   return typeof found === 'function' ? (found as Create) : null
 }

@@ -15,10 +15,7 @@ const busyGapMs = 50
 /** How long to look for such a gap before closing at the next request instead. */
 const gapSearchMs = 1_000
 
-/**
- * Public ports whose connections the launcher takes itself, byte by byte, to whoever is in charge
- * at that moment: `target` changes who that is, never the socket.
- */
+/** A TCP relay from the public ports to the active process. A hand-over changes only `target`. */
 export class Relay {
   readonly #servers = new Map<string, Server>()
   readonly #public = new Map<string, Way>()
@@ -27,7 +24,7 @@ export class Relay {
   #stalledSinceMs: number | null = null
   refused = 0
 
-  /** `target`: the process in charge at this moment, or null while connections have to wait. */
+  /** `target` returns the active process, or null while connections must wait. */
   constructor(target: () => Target | null) {
     this.#target = target
   }
@@ -50,7 +47,7 @@ export class Relay {
   async open(name: string, at: string | RawSocket, backlog: number): Promise<string> {
     const server = createServer({ allowHalfOpen: true, pauseOnConnect: true }, (client) => {
       const refused = (): void => void this.refused++
-      const way = (target: Target): Way | null => this.#wayTo(name, target)
+      const way = (target: Target): Way | null => this.#upstreamFor(name, target)
       const stalled = (): void => void (this.#stalledSinceMs ??= performance.now())
       new Link(client, { target: this.#target, way, findMs, refused, stalled }).isIdle(0)
     })
@@ -106,11 +103,8 @@ export class Relay {
     return target.counts.lost - lostBefore
   }
 
-  /**
-   * The port of its own that a process was told; else it accepts at the public address itself, as
-   * soon as nobody does so here: then connections that waited here go there as any other.
-   */
-  #wayTo(name: string, { ports, proxyProtocol = {} }: Target): Way | null {
+  /** The process's private port, or else the public address once the relay has left it. */
+  #upstreamFor(name: string, { ports, proxyProtocol = {} }: Target): Way | null {
     const port = ports[name]
     const version = Object.hasOwn(proxyProtocol, name) ? proxyProtocol[name] : undefined
     if (port !== undefined) return { host: '127.0.0.1', port, proxyProtocol: version }
@@ -118,7 +112,6 @@ export class Relay {
   }
 }
 
-/** Where this machine reaches a server of its own that listens there. */
 function loopbackOf(address: string): string {
   return address === '0.0.0.0' ? '127.0.0.1' : address === '::' ? '::1' : address
 }

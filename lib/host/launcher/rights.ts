@@ -4,42 +4,42 @@ import { noLimits, type Means } from '../rights/limits.ts'
 import type { LaunchConfig, SpawnOrder } from './config.ts'
 import type { Dressed } from './start.ts'
 
-/** Starts apps with no more rights than they need, and finds what left their process group. */
+/** Starts apps with minimal privileges and tracks their cgroups. */
 export class Rights {
   readonly #user: LaunchConfig['user']
   readonly #groups = new Map<string, string>()
-  #means: Means | null = null
+  #support: Means | null = null
   #machineKills = 0
 
   constructor(user: LaunchConfig['user']) {
     this.#user = user
   }
 
-  /** Looks at what this machine offers. */
+  /** Detects the available tools. Must be called first. */
   async look(): Promise<void> {
-    this.#means = await findMeans()
+    this.#support = await findMeans()
     this.#machineKills = await machineOomKills()
   }
 
-  /** What comes before the program of a slot; an errno where the program is not there. */
+  /** Returns a function that confines a command, or an errno if the program is missing. */
   async dress(
     slot: string,
     order: SpawnOrder
   ): Promise<((argv: readonly string[]) => Dressed) | string> {
-    const means = this.#means
-    if (means === null) throw new Error('rights are looked at first')
+    const support = this.#support
+    if (support === null) throw new Error('confinement is not initialized')
     const [program = ''] = order.argv
     const path = order.env['PATH'] ?? ''
-    const absent = await whyNoProgram(program, { cwd: order.cwd, path })
-    if (absent !== null) return absent
+    const errno = await whyNoProgram(program, { cwd: order.cwd, path })
+    if (errno !== null) return errno
     const limits = order.limits ?? noLimits
-    const group = means.cgroup === null ? null : await slotGroup(means.cgroup, slot, limits)
+    const group = support.cgroup === null ? null : await slotGroup(support.cgroup, slot, limits)
     if (group === null) this.#groups.delete(slot)
     else this.#groups.set(slot, group)
-    return (argv) => dropRights(argv, { user: this.#user ?? null, limits, group }, means)
+    return (argv) => dropRights(argv, { user: this.#user ?? null, limits, group }, support)
   }
 
-  /** Whether the system ended something of a slot for want of memory, and whose it was. */
+  /** Whether an OOM kill hit the slot, from its own limit or from the host. */
   async oom(slot: string, signal: string | null): Promise<'own' | 'machine' | null> {
     const group = this.#groups.get(slot)
     if (group !== undefined && (await oomKills(group)) > 0) return 'own'
@@ -48,7 +48,7 @@ export class Rights {
     return signal === 'SIGKILL' && this.#machineKills > before ? 'machine' : null
   }
 
-  /** Ends what is still in the control group of a slot. */
+  /** Kills the processes left in a slot's cgroup. */
   async sweep(slot: string): Promise<void> {
     const group = this.#groups.get(slot)
     if (group === undefined) return

@@ -1,28 +1,28 @@
+/** Parses control stream lines and folds them into the app's reported state. */
 import { unreachable } from '../../base/assert.ts'
 import type { ControlLine } from './stream.ts'
 
-/** Where an app of level 2 says it is. */
+/** The lifecycle state of a level 2 app. */
 export type AppState = 'idle' | 'synced' | 'frozen' | 'primary' | 'released' | 'drained'
 
-/** One thing an app said, understood. Values out of range are no words of the protocol. */
 export type Said =
   | { readonly tag: 'ready' | 'stopping' | 'watchdog' }
   | { readonly tag: 'status'; readonly text: string }
   | { readonly tag: 'state'; readonly state: AppState }
-  /** `reason` null: well. */
+  /** A null `reason` means success. */
   | { readonly tag: 'health' | 'params' | 'restarted'; readonly reason: string | null }
   | { readonly tag: 'metric'; readonly name: string; readonly value: number }
   | { readonly tag: 'priority'; readonly value: number }
   | { readonly tag: 'supports'; readonly eras: readonly string[] }
   | { readonly tag: 'counter'; readonly name: string; readonly value: number }
 
-/** All that holds of what an app said so far; a new daemon reads it here. */
+/** Everything an app has reported so far; a new daemon reads it from the launcher. */
 export interface Word {
   readonly ready: boolean
   readonly stopping: boolean
   readonly status: string
   readonly state: AppState | null
-  /** The last health it told; null: well, or never told. */
+  /** The reported health problem, if any. */
   readonly bad: string | null
   readonly metrics: Readonly<Record<string, number>>
   readonly priority: number | null
@@ -51,7 +51,7 @@ const erasMax = 16
 const namesMax = 64
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9._-]{0,63}$/
 
-/** What a line means; null for keys and values that are none of the protocol's: ignored. */
+/** Returns null for unknown keys and invalid values. */
 export function understand({ key, value }: ControlLine): Said | null {
   switch (key) {
     case 'READY':
@@ -86,40 +86,39 @@ export function understand({ key, value }: ControlLine): Said | null {
   }
 }
 
-/** The word as it stands after `said`. */
-export function heard(word: Word, said: Said): Word {
-  switch (said.tag) {
+export function heard(report: Word, message: Said): Word {
+  switch (message.tag) {
     case 'ready':
-      return { ...word, ready: true }
+      return { ...report, ready: true }
     case 'stopping':
-      return { ...word, stopping: true }
+      return { ...report, stopping: true }
     case 'status':
-      return { ...word, status: said.text }
+      return { ...report, status: message.text }
     case 'state':
-      return { ...word, state: said.state }
+      return { ...report, state: message.state }
     case 'health':
-      return { ...word, bad: said.reason }
+      return { ...report, bad: message.reason }
     case 'params':
-      return { ...word, params: { bad: said.reason } }
+      return { ...report, params: { bad: message.reason } }
     case 'metric':
-      return { ...word, metrics: noted(word.metrics, said) }
+      return { ...report, metrics: withValue(report.metrics, message) }
     case 'counter':
-      return { ...word, counters: noted(word.counters, said) }
+      return { ...report, counters: withValue(report.counters, message) }
     case 'priority':
-      return { ...word, priority: said.value }
+      return { ...report, priority: message.value }
     case 'supports':
-      return { ...word, supports: said.eras }
+      return { ...report, supports: message.eras }
     case 'restarted':
     case 'watchdog':
-      return word
+      return report
     default:
-      return unreachable(said)
+      return unreachable(message)
   }
 }
 
-/** Whether it is told to the daemon at once; the rest is read when somebody asks. */
-export function isNews(before: Word, said: Said): boolean {
-  switch (said.tag) {
+/** Whether to push a message to the daemon; the rest is read on demand. */
+export function isNews(before: Word, message: Said): boolean {
+  switch (message.tag) {
     case 'state':
     case 'health':
     case 'params':
@@ -131,21 +130,21 @@ export function isNews(before: Word, said: Said): boolean {
     case 'stopping':
       return !before.stopping
     case 'priority':
-      return before.priority !== said.value
+      return before.priority !== message.value
     case 'counter':
     case 'status':
     case 'supports':
     case 'watchdog':
       return false
     default:
-      return unreachable(said)
+      return unreachable(message)
   }
 }
 
 function verdict(tag: 'health' | 'params' | 'restarted', value: string): Said | null {
   if (value === 'ok') return { tag, reason: null }
   const [, reason] = /^bad(?::(.*))?$/su.exec(value) ?? [null]
-  // Anything that is neither is no verdict: unknown is never well.
+  // An unknown value never counts as healthy.
   if (!value.startsWith('bad')) return null
   return { tag, reason: (reason ?? '').slice(0, textMax) }
 }
@@ -168,11 +167,11 @@ function supports(value: string): Said | null {
   return valid ? { tag: 'supports', eras: [...new Set(eras)] } : null
 }
 
-/** At most so many names are kept: a new one beyond them is dropped. */
-function noted(
-  held: Readonly<Record<string, number>>,
+/** Ignores new names beyond `namesMax`. */
+function withValue(
+  values: Readonly<Record<string, number>>,
   { name, value }: { readonly name: string; readonly value: number }
 ): Readonly<Record<string, number>> {
-  if (!Object.hasOwn(held, name) && Object.keys(held).length >= namesMax) return held
-  return { ...held, [name]: value }
+  if (!Object.hasOwn(values, name) && Object.keys(values).length >= namesMax) return values
+  return { ...values, [name]: value }
 }

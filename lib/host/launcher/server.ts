@@ -10,30 +10,30 @@ const eventsMax = 1_000
 /** Protocol versions this launcher speaks. */
 const PROTOCOL = { low: 1, high: 1 } as const
 
-/** A verb's work; what it throws is the answer's `error` and `errno`. */
+/** Handles a request. A thrown error becomes the response's `error` and `errno`. */
 export type Verbs = (verb: string, request: Record<string, unknown>) => Promise<object> | object
 
 /**
- * `run/launcher.sock`: one daemon at a time. `hello` takes control: the connection before it is
- * closed, and every event after its `from` is told again.
+ * Serves `run/launcher.sock` to one daemon at a time. `hello` takes control, closes the previous
+ * connection and replays the events after its `from`.
  */
 export class ControlServer {
-  readonly #verbs: Verbs
+  readonly #handler: Verbs
   readonly #server: Server
   #events: LauncherEvent[] = []
   #last = 0
-  #inCharge: Socket | null = null
+  #controller: Socket | null = null
   /** How often a daemon took control. */
   terms = 0
 
-  constructor(verbs: Verbs) {
-    this.#verbs = verbs
+  constructor(handler: Verbs) {
+    this.#handler = handler
     this.#server = createServer((socket) => this.#serve(socket))
   }
 
   /** Whether a daemon is in control now. */
   get isDriven(): boolean {
-    return this.#inCharge !== null
+    return this.#controller !== null
   }
 
   async listen(path: string): Promise<void> {
@@ -46,22 +46,22 @@ export class ControlServer {
     chmodSync(path, 0o600)
   }
 
-  tell(news: LauncherNews): void {
-    const event: LauncherEvent = { ev: ++this.#last, ...news }
+  tell(draft: LauncherNews): void {
+    const event: LauncherEvent = { ev: ++this.#last, ...draft }
     this.#events.push(event)
     if (this.#events.length > eventsMax) this.#events = this.#events.slice(-eventsMax)
-    if (this.#inCharge !== null) sendLine(this.#inCharge, event)
+    if (this.#controller !== null) sendLine(this.#controller, event)
   }
 
   close(): void {
-    this.#inCharge?.destroy()
+    this.#controller?.destroy()
     this.#server.close()
   }
 
   #serve(socket: Socket): void {
     socket.on('error', () => socket.destroy())
     socket.on('close', () => {
-      if (this.#inCharge === socket) this.#inCharge = null
+      if (this.#controller === socket) this.#controller = null
     })
     onLines(socket, (request) => {
       const { do: verb, id } = request
@@ -78,12 +78,12 @@ export class ControlServer {
     const { id } = request
     if (verb === 'hello') this.#takeControl(socket, request)
     // Only the one in control acts; `list` is for anyone who may open the socket.
-    if (verb !== 'list' && this.#inCharge !== socket) {
+    if (verb !== 'list' && this.#controller !== socket) {
       sendLine(socket, { id, ok: false, error: 'say hello first', errno: 'NOT_IN_CONTROL' })
       return
     }
     try {
-      const answer = await this.#verbs(verb, request)
+      const answer = await this.#handler(verb, request)
       sendLine(socket, { id, ok: true, last: this.#last, ...answer })
     } catch (error) {
       const errno = errorCode(error) ?? 'INTERNAL'
@@ -94,8 +94,8 @@ export class ControlServer {
   #takeControl(socket: Socket, { proto, from }: Record<string, unknown>): void {
     const [low, high] = Array.isArray(proto) ? proto : [0, 0]
     if (!(Number(low) <= PROTOCOL.high && PROTOCOL.low <= Number(high))) return
-    if (this.#inCharge !== null && this.#inCharge !== socket) this.#inCharge.destroy()
-    this.#inCharge = socket
+    if (this.#controller !== null && this.#controller !== socket) this.#controller.destroy()
+    this.#controller = socket
     this.terms++
     if (typeof from !== 'number') return
     for (const event of this.#events) if (event.ev > from) sendLine(socket, event)

@@ -18,18 +18,18 @@ export interface SlotOptions {
   readonly name: 'a' | 'b'
   readonly pids: string
   readonly output: (bytes: Uint8Array) => void
-  readonly news: (news: LauncherNews) => void
+  readonly news: (emit: LauncherNews) => void
   readonly incarnation: { readonly raise: () => number; readonly last: () => number }
   readonly socket: (name: string) => number | undefined
-  /** Puts what takes rights away before a program; an errno where the program is not there. */
+  /** Returns a function that confines a command, or an errno if the program is missing. */
   readonly dress: (order: SpawnOrder) => Promise<((argv: readonly string[]) => Dressed) | string>
-  /** Lets what stands before the app finish; resolves with the requests cut off. */
-  readonly drain: (target: Target, how: Patience) => Promise<number>
-  /** Ends what left the process group. */
+  /** Drains the proxies; resolves with the number of requests cut off. */
+  readonly drain: (target: Target, timeouts: Patience) => Promise<number>
+  /** Kills processes that left the process group. */
   readonly sweep: () => Promise<void>
-  /** Whether the system ended it for want of memory, and whose. */
+  /** Detects an OOM kill and its source. */
   readonly oom: (signal: string | null) => Promise<'own' | 'machine' | null>
-  /** Called at once after an exit that nobody asked for; true if another one serves now. */
+  /** Called right after an unexpected exit; true if another slot took over. */
   readonly onExit: () => boolean
 }
 
@@ -41,12 +41,12 @@ export interface Ending {
   readonly allMs?: number
 }
 
-/** Starts on another port, when somebody took the chosen one in between. */
+/** Retries when another process takes the chosen port first. */
 const portTriesMax = 5
-/** What is left of a bounded end for closing files, once the connections had their time. */
+/** Part of `allMs` reserved for the app to close its files. */
 const closeMs = 10_000
 /** Output still on its way after the exit. */
-const lastWordsMs = 500
+const flushMs = 500
 
 /** One process of the app, in a process group of its own, started again if so ordered. */
 export class AppSlot {
@@ -64,14 +64,14 @@ export class AppSlot {
   #target: Target | null = null
   #status: SlotView['status'] = 'down'
   #restart = false
-  /** Put in charge once: from then on it is started to serve. */
+  /** Once activated, the process also restarts as active. */
   #live = false
   #inc: number | null = null
   #exits: readonly number[] = []
   #portTries = 0
   #timer: NodeJS.Timeout | null = null
-  #gone: (() => void)[] = []
-  /** What the last process left behind is being ended. */
+  #exitWaiters: (() => void)[] = []
+  /** Clean-up after the previous process. */
   #tidying: Promise<unknown> = Promise.resolve()
 
   constructor(options: SlotOptions) {
@@ -87,14 +87,13 @@ export class AppSlot {
     return this.#status === 'up' || this.#status === 'ending' ? this.#target : null
   }
 
-  /** Who accepts the connections of its process. */
   get serving(): Serving | 'none' {
     const { pass = plain, ports = [], hold = false } = this.#order ?? {}
     if (pass.level > 0 && pass.sockets.length > 0) return 'pass'
     return ports.length === 0 ? 'none' : hold ? 'hold' : 'relay'
   }
 
-  /** What it was started with, if it is started again after an exit; null: it is not. */
+  /** The order to restart with; null if restarts are off. */
   get kept(): SpawnOrder | null {
     return this.#restart ? this.#order : null
   }
@@ -133,8 +132,8 @@ export class AppSlot {
   }
 
   /**
-   * Starts the process; the outcome is news. The slot must be free, and is taken at once: a daemon
-   * that comes meanwhile has to know that somebody is on the way.
+   * Starts a process in a free slot and reports the outcome as an event. The slot is marked busy at
+   * once, so that a new daemon sees the pending start.
    */
   async start(order: SpawnOrder, restart: boolean): Promise<void> {
     if (this.#order?.release !== order.release) this.#exits = []
@@ -151,20 +150,14 @@ export class AppSlot {
     }
   }
 
-  /**
-   * From now on the process counts as what `order` names, and the next start is made by it. False:
-   * none runs, or it is being ended.
-   */
+  /** Replaces the order without a restart. False unless a process is up. */
   renew(order: SpawnOrder): boolean {
     if (this.#status !== 'up' || this.#child === null) return false
     this.#order = order
     return true
   }
 
-  /**
-   * Says one line to the app; false when nobody reads it. `takeover` and `resume` bear the number
-   * of a new life, durable before they are said.
-   */
+  /** False if undelivered. `takeover` and `resume` carry a new, durable incarnation number. */
   say(line: string): boolean {
     if (this.#channel === null || this.#status !== 'up') return false
     if (line !== 'OTA=takeover' && line !== 'OTA=resume') return this.#channel.send(line)
@@ -181,7 +174,7 @@ export class AppSlot {
     return name === 'SIGKILL' ? signalGroup(child.pid, name) : child.kill(name)
   }
 
-  /** Drains if asked, signals, kills the group in the end. `ended` is the news of it. */
+  /** Drains if asked, signals, kills the group if needed, and emits `ended`. */
   async end({ drain, graceMs, allMs = Infinity }: Ending): Promise<void> {
     if (this.#timer !== null) clearTimeout(this.#timer)
     this.#restart = false
@@ -195,10 +188,9 @@ export class AppSlot {
     if (this.#leader === child && child?.pid !== undefined) {
       await stopGroup(child.pid, { signal: order?.signal ?? 'SIGTERM', graceMs })
       if (this.#child === child) await this.#whenGone()
-      setTimeout(() => letGo(child), lastWordsMs).unref()
+      setTimeout(() => letGo(child), flushMs).unref()
     }
-    // Asked twice, ended once: a drain that was cut short finds its work done, and may find another
-    // process here, which is not to be ended.
+    // A concurrent call may have finished first, and the slot may hold a new process.
     if (this.#order !== order) return
     await this.#tidy(this.#options.sweep())
     if (this.#order !== order) return
@@ -206,7 +198,7 @@ export class AppSlot {
     this.#options.news({ slot: this.#options.name, what: 'ended', lost })
   }
 
-  /** At the end of the launcher: its process goes on by itself, with what it was given. */
+  /** Leaves the process running when the launcher exits. */
   leave(): void {
     const child = this.#child
     if (child === null) return
@@ -217,37 +209,37 @@ export class AppSlot {
     leaveAlone(child)
   }
 
-  /** The app drains its own connections if it can be asked to; else those before it are drained. */
-  async #drain(target: Target, how: Patience): Promise<number> {
-    const lost = this.#options.drain(target, how)
+  /** Drains the proxies, and asks an app with a control stream to drain itself. */
+  async #drain(target: Target, timeouts: Patience): Promise<number> {
+    const lost = this.#options.drain(target, timeouts)
     if (this.#channel?.send('OTA=drain') === true && this.#child !== null) {
       const gone = this.#whenGone()
-      await Promise.race([gone, sleep(how.lingerMs + how.drainMaxMs, undefined, { ref: false })])
+      await Promise.race([gone, sleep(timeouts.lingerMs + timeouts.drainMaxMs, undefined, { ref: false })])
     }
     return await lost
   }
 
   async #whenGone(): Promise<void> {
     await new Promise<void>((resolve) => {
-      this.#gone.push(resolve)
+      this.#exitWaiters.push(resolve)
     })
   }
 
-  #isComing(): void {
+  #markWaiting(): void {
     this.#status = 'waiting'
   }
 
   async #spawn(order: SpawnOrder): Promise<void> {
-    const { name, incarnation, news, output, pids, socket } = this.#options
-    this.#isComing()
+    const { name, incarnation, news: emit, output, pids, socket } = this.#options
+    this.#markWaiting()
     await this.#tidying
     const ports: Record<string, number> = {}
     for (const port of order.ports) ports[port] = await freePort()
-    const dress = await this.#options.dress(order)
-    // Ended or replaced while we looked.
+    const confine = await this.#options.dress(order)
+    // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status === 'ending' || this.#child !== null) return
-    if (typeof dress === 'string') {
-      this.#failed(null, dress)
+    if (typeof confine === 'string') {
+      this.#failed(null, confine)
       return
     }
     if (this.#live) this.#inc = incarnation.raise()
@@ -261,7 +253,7 @@ export class AppSlot {
         this.#tail.write(bytes)
         output(bytes)
       },
-      dress
+      dress: confine
     })
     this.#child = child
     this.#leader = child
@@ -276,26 +268,26 @@ export class AppSlot {
     if (child.pid === undefined) return
     this.#channel = stream === null ? null : this.#listenTo(stream, order)
     notePid(pids, name, child.pid, { signal: order.signal, graceMs: this.ending.graceMs })
-    news({ slot: name, what: 'started', pid: child.pid, ports })
+    emit({ slot: name, what: 'started', pid: child.pid, ports })
     if (this.#live) this.#channel?.send(`OTA=takeover:${this.#inc}`)
   }
 
   #listenTo(stream: Socket, order: SpawnOrder): Channel {
-    const { name, news } = this.#options
+    const { name, news: emit } = this.#options
     const isCurrent = (): boolean => this.#channel === channel
     const channel = new Channel(stream, {
       watchdogMs: (order.pass ?? plain).watchdogMs,
       onSaid: (said) => {
-        if (isCurrent()) news({ slot: name, what: 'said', said })
+        if (isCurrent()) emit({ slot: name, what: 'said', said })
       },
       onSilent: () => {
         if (!isCurrent() || this.#status !== 'up') return
-        news({ slot: name, what: 'watchdog' })
+        emit({ slot: name, what: 'watchdog' })
         // Committed: it is started again, daemon or not. On trial the daemon decides.
         if (this.#restart) this.signal('SIGKILL')
       },
       onClosed: () => {
-        if (isCurrent() && this.#status === 'up') news({ slot: name, what: 'stream-closed' })
+        if (isCurrent() && this.#status === 'up') emit({ slot: name, what: 'stream-closed' })
       }
     })
     return channel
@@ -308,27 +300,27 @@ export class AppSlot {
     this.#exits = noteExit(this.#exits, Date.now())
     this.#options.onExit()
     this.#options.news({ slot: this.#options.name, what: 'spawn-failed', errno })
-    if (this.#restart) this.#again()
+    if (this.#restart) this.#scheduleRestart()
   }
 
   async #exited(child: ChildProcess, code: number | null, signal: string | null): Promise<void> {
     if (this.#child !== child) return
     this.#child = null
     forgetPid(this.#options.pids, this.#options.name)
-    for (const resolve of this.#gone.splice(0)) resolve()
+    for (const resolve of this.#exitWaiters.splice(0)) resolve()
     if (this.#status === 'ending') return
-    setTimeout(() => letGo(child), lastWordsMs).unref()
+    setTimeout(() => letGo(child), flushMs).unref()
     this.#leader = null
     this.#status = 'down'
     this.#channel?.close()
-    // What it started must not hold its port or its state.
+    // Its children must not keep the port or the state.
     if (child.pid !== undefined) signalGroup(child.pid, 'SIGKILL')
     const order = this.#order
-    // Nothing stands between an exit and a take-back.
-    const isTakenBack = this.#options.onExit()
+    // Roll back before any asynchronous work.
+    const isRolledBack = this.#options.onExit()
     const oom = await this.#tidy(this.#tidyUp(signal))
-    const isPortLost = !isTakenBack && (await this.#lostItsPort())
-    // Ended, or in the hands of another one, while we looked.
+    const isPortLost = !isRolledBack && (await this.#lostItsPort())
+    // Stopped or replaced in the meantime.
     if (this.#order !== order || this.#status !== 'down') return
     if (isPortLost) {
       this.#portTries++
@@ -337,18 +329,18 @@ export class AppSlot {
     }
     this.#exits = noteExit(this.#exits, Date.now())
     const restarting = this.#restart
-    if (restarting) this.#again()
+    if (restarting) this.#scheduleRestart()
     const exit = { code, signal, restarting, oom, output: this.#tail.text }
     this.#options.news({ slot: this.#options.name, what: 'exited', ...exit })
   }
 
-  /** Who comes next in this slot waits for `work`, which ends what was left in it. */
+  /** Makes the next start wait for `work`. */
   async #tidy<T>(work: Promise<T>): Promise<T> {
     this.#tidying = Promise.allSettled([this.#tidying, work])
     return await work
   }
 
-  /** Ends what a process left behind; tells whether it ended for want of memory, and whose. */
+  /** Kills leftover processes and reports any OOM kill. */
   async #tidyUp(signal: string | null): Promise<'own' | 'machine' | null> {
     const oom = await this.#options.oom(signal)
     await this.#options.sweep()
@@ -361,12 +353,12 @@ export class AppSlot {
     return await someTaken(Object.values(ports))
   }
 
-  #again(): void {
-    this.#isComing()
+  #scheduleRestart(): void {
+    this.#markWaiting()
     this.#timer = setTimeout(() => void this.#spawnAgain(), backoffMs(this.#exits.length))
   }
 
-  /** Nobody waits for this start: what goes wrong is news like any other failed one. */
+  /** No caller awaits a restart, so errors become events. */
   async #spawnAgain(): Promise<void> {
     if (this.#order === null || this.#child !== null || this.#status === 'ending') return
     try {
@@ -389,7 +381,7 @@ export class AppSlot {
     this.#status = 'down'
     this.#live = false
     this.#inc = null
-    this.#gone = []
+    this.#exitWaiters = []
     this.#exits = []
   }
 }

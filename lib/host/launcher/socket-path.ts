@@ -7,9 +7,8 @@ const socketPathBytesMax = 103
 const folders = new Map<string, number>()
 
 /**
- * A name for the unix socket `folder/name` that the system can take: the path itself, the way from
- * the working folder, or through an open handle of the folder (Linux), whichever fits first.
- * Where there is no such folder the whole path is as good: nothing answers there.
+ * A path to the Unix socket `folder/name` that fits `sun_path`: absolute, relative, or through an
+ * open descriptor of the folder (Linux).
  */
 export function socketPath(folder: string, name: string): string {
   const whole = join(folder, name)

@@ -10,25 +10,25 @@ export const backlogUsual = 1_024
 const firstInherited = 3
 const helper = join(import.meta.dirname, 'lend.js')
 
-interface Held {
+interface HeldSocket {
   readonly socket: RawSocket
   readonly address: string
-  /** Given to this process by who started it, who holds it too. */
+  /** Inherited from the service manager, which also holds it. */
   readonly given: boolean
 }
 
 /**
- * The listening sockets of a home: bound and listening, never accepted from here, so that whoever
- * holds a copy serves, and connections wait while nobody does. They stay open until `unlisten`.
+ * Holds listening sockets without accepting on them. Any process with a copy can serve, and
+ * connections queue while none does.
  */
 export class Sockets {
-  readonly #held = new Map<string, Held>()
-  readonly #given: ReadonlyMap<string, Held>
+  readonly #held = new Map<string, HeldSocket>()
+  readonly #inherited: ReadonlyMap<string, HeldSocket>
 
-  /** Takes what the service manager passed to this very process. */
+  /** Adopts sockets passed by the service manager. */
   constructor(env: NodeJS.ProcessEnv = process.env) {
-    this.#given = inherited(env)
-    // Nobody after us may take them for its own.
+    this.#inherited = inherited(env)
+    // Child processes must not claim them.
     for (const key of ['LISTEN_FDS', 'LISTEN_FDNAMES', 'LISTEN_PID']) delete env[key]
   }
 
@@ -38,7 +38,7 @@ export class Sockets {
 
   /** Whether the service manager gave a socket of that name. */
   isGiven(name: string): boolean {
-    return this.#given.has(name)
+    return this.#inherited.has(name)
   }
 
   /** Number of the socket `name`; undefined if it is not held. */
@@ -52,19 +52,19 @@ export class Sockets {
   }
 
   /**
-   * Holds `host:port` under `name` and returns the address in force; twice the same is once, a new
-   * address replaces it. Rejects with the system's error if it is taken, `UNSUPPORTED` where this
-   * Node cannot bind without accepting.
+   * Listens under `name` and returns the bound address. Idempotent; a new address replaces the old
+   * one. Rejects with the system error, or `UNSUPPORTED` if this Node cannot bind without
+   * accepting.
    */
   async listen(name: string, address: string, backlog = backlogUsual): Promise<string> {
     const held = this.#held.get(name)
     if (held !== undefined && (held.given || sameAddress(held.address, address))) {
       return held.address
     }
-    const given = this.#given.get(name)
-    const found = given ?? { ...(await bound(address, backlog)), given: false }
+    const given = this.#inherited.get(name)
+    const found = given ?? { ...(await bindAndListen(address, backlog)), given: false }
     this.#held.set(name, found)
-    // The operator moved it: the new one is open before the old one goes.
+    // Close the old socket only once the new one is open.
     held?.socket.close()
     return found.address
   }
@@ -79,11 +79,11 @@ export class Sockets {
 
   /** Another descriptor of the socket `name`; undefined if it is not held. */
   async copy(name: string): Promise<RawSocket | undefined> {
-    const held = this.#held.get(name) ?? this.#given.get(name)
+    const held = this.#held.get(name) ?? this.#inherited.get(name)
     return held === undefined ? undefined : await copyOf(held.socket)
   }
 
-  /** Lets a socket go; those who hold copies keep them. One of the service manager stays. */
+  /** Closes this copy of a socket, unless it is inherited. */
   unlisten(name: string): void {
     const held = this.#held.get(name)
     this.#held.delete(name)
@@ -101,13 +101,13 @@ export function splitAddress(address: string): { host: string; port: number } {
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
 }
 
-/** Port 0 asks for any, so whatever was given for it is the same. */
+/** A requested port 0 matches any port. */
 export function sameAddress(held: string, asked: string): boolean {
   return held === asked || (asked.endsWith(':0') && held.startsWith(asked.slice(0, -1)))
 }
 
-function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, Held> {
-  const found = new Map<string, Held>()
+function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, HeldSocket> {
+  const found = new Map<string, HeldSocket>()
   const count = Number(env['LISTEN_FDS'] ?? 0)
   if (Number(env['LISTEN_PID']) !== process.pid || !Number.isInteger(count) || count < 1) {
     return found
@@ -123,7 +123,7 @@ function inherited(env: NodeJS.ProcessEnv): ReadonlyMap<string, Held> {
   return found
 }
 
-/** A socket of the service manager; null for one of another kind, which no app here asks for. */
+/** Null for an inherited descriptor that is not TCP. */
 function tcpOf(fd: number): RawSocket | null {
   try {
     const socket = rawOf(fd)
@@ -134,7 +134,7 @@ function tcpOf(fd: number): RawSocket | null {
   }
 }
 
-async function bound(
+async function bindAndListen(
   address: string,
   backlog: number
 ): Promise<{ socket: RawSocket; address: string }> {
@@ -144,7 +144,7 @@ async function bound(
     })
   }
   const { host, port } = splitAddress(address)
-  const socket = bindRaw(await numeric(host), port)
+  const socket = bindRaw(await resolveHost(host), port)
   if (typeof socket === 'number') throw systemError(-socket, address)
   const actual = addressOf(socket)
   // libuv tells of a taken address only when it listens; the socket has no address then.
@@ -156,7 +156,7 @@ async function bound(
 
 const inUse = process.platform === 'darwin' ? 48 : 98
 
-/** The socket begins to listen without anybody accepting here; 0 or the errno. */
+/** Calls `listen` in a helper process, so that this one never accepts. Returns the errno or 0. */
 async function listenBy(socket: RawSocket, backlog: number): Promise<number> {
   const child = spawn(runningNode(), [helper, 'listen', String(backlog)], {
     stdio: ['ignore', 'ignore', 'ignore', socket.fd],
@@ -190,7 +190,7 @@ async function copyOf(socket: RawSocket): Promise<RawSocket> {
 }
 
 /** Names are resolved as `listen` would; numbers stay. */
-async function numeric(host: string): Promise<string> {
+async function resolveHost(host: string): Promise<string> {
   if (/^[0-9.]+$/.test(host) || host.includes(':')) return host
   const server = createServer()
   return await new Promise((resolve, reject) => {

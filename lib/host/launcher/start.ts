@@ -1,3 +1,4 @@
+/** Spawns an app process with its sockets, control stream and environment. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { Socket } from 'node:net'
 import { noop } from '../../base/noop.ts'
@@ -5,10 +6,10 @@ import type { Passing, SpawnOrder } from './config.ts'
 import { filler, portVariables } from './ports.ts'
 
 const firstSocket = 3
-/** What `LISTEN_PID` must be is known only inside the process; `exec` keeps the number. */
-const tellPid = 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"'
+/** The PID is known only inside the process; `exec` preserves it. */
+const exportPid = 'LISTEN_PID=$$; export LISTEN_PID; exec "$@"'
 
-/** A program behind the programs that take rights away from it, and what `spawn` has to add. */
+/** A command wrapped in privilege-dropping tools, with IDs for `spawn`. */
 export interface Dressed {
   readonly argv: readonly string[]
   readonly uid?: number
@@ -18,7 +19,7 @@ export interface Dressed {
 export interface StartOptions {
   readonly order: SpawnOrder
   readonly ports: Readonly<Record<string, number>>
-  /** Number of the life that begins, or of the last one for a process that waits. */
+  /** The new incarnation number, or the last one for a waiting process. */
   readonly incarnation: number
   /** Descriptor of a listening socket; undefined: not held. */
   readonly socket: (name: string) => number | undefined
@@ -39,13 +40,13 @@ export const plain: Passing = { level: 0, mode: 'live', sockets: [], watchdogMs:
  * its control stream, then the spare copies of its sockets in rounds, and no other descriptor.
  */
 export function startProcess(options: StartOptions): Started {
-  const { order, ports, socket, output, dress } = options
+  const { order, ports, socket, output, dress: confine } = options
   const pass = order.pass ?? plain
   const fill = filler(order.ports, ports)
-  const words = order.argv.map(fill)
+  const command = order.argv.map(fill)
   const sockets = descriptors(pass, socket)
-  const inner = sockets.length > 0 ? ['/bin/sh', '-c', tellPid, 'sh', ...words] : words
-  const { argv, ...rights } = dress(inner)
+  const inner = sockets.length > 0 ? ['/bin/sh', '-c', exportPid, 'sh', ...command] : command
+  const { argv, ...rights } = confine(inner)
   const [program = '', ...args] = argv
   const hasStream = pass.level === 2
   const spares = spareRounds(pass, socket)
@@ -63,16 +64,13 @@ export function startProcess(options: StartOptions): Started {
       ...spares
     ]
   })
-  // An app that ends mid-line says no more; its output is not worth an error.
+  // Output errors of an exiting app are ignored.
   for (const stream of [child.stdout, child.stderr]) stream?.on('data', output).on('error', noop)
   const stream = child.stdio[firstSocket + sockets.length]
   return { child, stream: hasStream && stream instanceof Socket ? stream : null }
 }
 
-/**
- * Lets a process outlive us: who prints to a pipe that nobody reads is ended by it, so somebody
- * reads on, keeps nothing, and ends with it.
- */
+/** Lets a process outlive the launcher. `cat` discards its output to prevent SIGPIPE. */
 export function leaveAlone(child: ChildProcess): void {
   for (const stream of [child.stdout, child.stderr]) {
     if (stream === null || stream.destroyed) continue
@@ -83,7 +81,7 @@ export function leaveAlone(child: ChildProcess): void {
   child.unref()
 }
 
-/** Output that a process outside the group still holds open is let go of. */
+/** Closes pipes that a process outside the group may still hold. */
 export function letGo(child: ChildProcess): void {
   child.stdout?.destroy()
   child.stderr?.destroy()

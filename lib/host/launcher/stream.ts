@@ -1,7 +1,6 @@
 /**
- * Lines `KEY=VALUE` of a control stream, in the grammar of sd_notify. Pure, so that everything that
- * takes an app's words (launcher, shadow) holds the same limits. What an app says is never trusted:
- * nothing here throws, and nothing grows with what it sends.
+ * Splits a control stream into sd_notify-style `KEY=VALUE` lines, for the launcher and the shadow.
+ * The input is untrusted: nothing here throws, and memory is bounded.
  */
 
 /** A longer line is dropped whole; reading goes on with the next one. */
@@ -9,7 +8,7 @@ export const lineBytesMax = 4_096
 /** Lines taken within one second; metrics have a limit of their own within it. */
 export const linesPerSecondMax = 200
 export const metricsPerSecondMax = 10
-/** Beyond them, for what decides over the app: a flood of words must not cost it its life. */
+/** Extra allowance for lifecycle lines, so that a flood cannot trigger the watchdog. */
 export const urgentPerSecondMax = 50
 const urgent: readonly string[] = [
   'READY',
@@ -29,7 +28,7 @@ export interface ControlLine {
   readonly value: string
 }
 
-/** Bytes in, lines out; `dropped` counts what was too long, too much or no line at all. */
+/** `dropped` counts overlong, rate-limited and malformed lines. */
 export class ControlLines {
   /** The line under way; never longer than a line may be. */
   #rest: Uint8Array[] = []

@@ -9,15 +9,15 @@ import { isSystemError } from '../../failure.ts'
 import type { Ending } from '../slot.ts'
 import { decodeAppFile, encodeAppFile } from './app-file.ts'
 
-/** A daemon that took no control by then is not waited for any more. */
-const patienceMs = 60_000
+/** How long to wait for a daemon to take control. */
+const daemonWaitMs = 60_000
 /** Daemons in a row that ended before they took control. */
 const missedMax = 3
 
-/** An app as a daemon had it kept alive: all that a start of it needs. */
+/** Everything needed to start the app without a daemon. */
 export interface KeptApp {
   readonly order: SpawnOrder
-  /** What was asked of the addresses, as it was asked. */
+  /** The original `listen` requests. */
   readonly listens: readonly Request[]
   readonly ending: Ending
 }
@@ -29,12 +29,11 @@ export interface StandInParts {
 }
 
 /**
- * Starts the app where no daemon comes to do it: after a restart of the machine with a damaged key
- * or a daemon that cannot run, what ran before runs again. Only what `current` names as committed,
- * and only as long as no daemon of this launcher took control; what comes later takes it over.
+ * Starts the last app if no daemon does, for example after a reboot with a damaged key. It starts
+ * only the committed release, and only before any daemon has taken control.
  */
 export class StandIn {
-  readonly #at: StandInParts
+  readonly #deps: StandInParts
   readonly #path: string
   readonly #listens = new Map<string, Request>()
   #isOver = false
@@ -43,14 +42,14 @@ export class StandIn {
   #written = ''
   readonly #queue = new SerialQueue()
 
-  constructor(parts: StandInParts) {
-    this.#at = parts
-    this.#path = join(parts.home, 'run', 'app.json')
+  constructor(deps: StandInParts) {
+    this.#deps = deps
+    this.#path = join(deps.home, 'run', 'app.json')
   }
 
   /** A daemon is being started: it has a minute to take control. */
   wait(): void {
-    this.#timer = setTimeout(() => void this.start(), patienceMs).unref()
+    this.#timer = setTimeout(() => void this.start(), daemonWaitMs).unref()
   }
 
   /** A daemon ended by itself. */
@@ -65,12 +64,12 @@ export class StandIn {
     if (this.#timer !== null) clearTimeout(this.#timer)
   }
 
-  /** Starts the app, once; false: there is none, or a daemon leads. */
+  /** Starts the app at most once. False if there is none or a daemon is in control. */
   async start(): Promise<boolean> {
     if (this.#isOver) return false
     this.over()
-    const { home, log, start } = this.#at
-    const app = await this.#kept()
+    const { home, log, start } = this.#deps
+    const app = await this.#load()
     const pointer = readPointer(home)
     const isNamed = pointer?.release === app?.order.release && pointer?.gen === app?.order.gen
     if (app === null || pointer?.phase !== 'committed' || !isNamed) return false
@@ -79,17 +78,17 @@ export class StandIn {
     return true
   }
 
-  listens(name: string, asked: Request): void {
-    this.#listens.set(name, asked)
+  listens(name: string, request: Request): void {
+    this.#listens.set(name, request)
   }
 
   unlistens(name: string): void {
     this.#listens.delete(name)
   }
 
-  /** This is what is kept alive from now on. Nobody waits for the disk. */
+  /** Saves the app in the background. */
   note(order: SpawnOrder, ending: Ending): void {
-    // Who waited for its turn once is started to serve.
+    // A process first started in `wait` mode must restart live.
     const run = { ...order, ...(order.pass && { pass: { ...order.pass, mode: 'live' as const } }) }
     const text = encodeAppFile({ order: run, listens: [...this.#listens.values()], ending })
     if (text === this.#written) return
@@ -97,28 +96,28 @@ export class StandIn {
     this.#write(async () => await replace(this.#path, text))
   }
 
-  /** It is ended for good where `current` still names it: nobody but a daemon starts it again. */
+  /** Forgets a committed release that was stopped on purpose; only a daemon restarts it. */
   ended(release: string): void {
-    const pointer = readPointer(this.#at.home)
+    const pointer = readPointer(this.#deps.home)
     if (pointer?.phase !== 'committed' || pointer.release !== release) return
     this.#written = ''
     this.#write(async () => await rm(this.#path, { force: true }))
   }
 
-  #write(deed: () => Promise<void>): void {
-    this.#queue.run(deed).catch((error: unknown) => {
-      // Without it a daemon has to come, as ever.
+  #write(action: () => Promise<void>): void {
+    this.#queue.run(action).catch((error: unknown) => {
+      // Without the file, starting the app just needs a daemon.
       if (!isSystemError(error)) throw error
     })
   }
 
-  async #kept(): Promise<KeptApp | null> {
+  async #load(): Promise<KeptApp | null> {
     const text = await readFile(this.#path, 'utf8').catch(() => null)
     if (text === null) return null
     try {
       return decodeAppFile(text)
     } catch (error) {
-      // Cut off by a power cut, or written by another version: as good as none.
+      // Truncated, or written by another version: treat as missing.
       if (error instanceof Error) return null
       throw error
     }

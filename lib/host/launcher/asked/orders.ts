@@ -1,10 +1,10 @@
+/** Validates requests from the daemon, which the launcher does not trust. */
 import type { ProxyProtocol } from '../../../records/ota-json/types.ts'
 import type { Limits } from '../../rights/limits.ts'
 import { stopSignals, type Passing, type Serving, type SpawnOrder } from '../config.ts'
 import { plain } from '../start.ts'
 import type { Ending } from '../slot.ts'
 
-/** What a daemon asks for, read field by field: it may be broken, and is never believed. */
 
 export type Request = Readonly<Record<string, unknown>>
 
@@ -23,20 +23,20 @@ export function servingOf(value: unknown): Serving {
   return value === 'hold' || value === 'pass' ? value : 'relay'
 }
 
-/** A number of connections that may wait; the usual one for none. */
+/** The listen backlog; undefined selects the default. */
 export function backlogOf(value: unknown): number | undefined {
   const isUsable = typeof value === 'number' && Number.isInteger(value) && value > 0
   return isUsable ? Math.min(value, 65_535) : undefined
 }
 
-/** How long a request may wait that nobody can answer: its client gives up some time. */
+/** How long a request may be queued; capped, because clients give up eventually. */
 export function waitOf(value: unknown): number | undefined {
   const isUsable = typeof value === 'number' && value >= 0
-  return isUsable ? Math.min(Math.max(value, leastWaitMs), mostWaitMs) : undefined
+  return isUsable ? Math.min(Math.max(value, minWaitMs), maxWaitMs) : undefined
 }
 
-const leastWaitMs = 10_000
-const mostWaitMs = 60_000
+const minWaitMs = 10_000
+const maxWaitMs = 60_000
 
 export function signalOf(value: unknown): NodeJS.Signals {
   const signals = [...stopSignals, 'SIGKILL'] as const
@@ -114,7 +114,7 @@ function countOf(value: unknown): number | null {
   return typeof value === 'number' && Number.isSafeInteger(value) && value > 0 ? value : null
 }
 
-/** The fields of an object; throws for what is none. */
+/** Throws if `value` is not an object. */
 export function fieldsOf(value: unknown, what: string): Request {
   if (typeof value !== 'object' || value === null) throw new Error(`no ${what}`)
   return Object.fromEntries(Object.entries(value))

@@ -3,14 +3,14 @@ import { isAbsolute } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import { judgeListen, judgeSpawn, type Allowed, type AskedSpawn } from '../../rights/allowed.ts'
 
-/** What of a launcher's own configuration says what it may be asked for. */
+/** The launcher settings that restrict requests. */
 interface Grants {
   readonly home: string
   readonly user?: Allowed['user']
   readonly addresses?: Allowed['addresses']
 }
 
-/** Judges what a daemon asks of its launcher. Links change: each question resolves them anew. */
+/** Checks daemon requests against the launcher policy, resolving symlinks each time. */
 export class Permission {
   readonly #grants: Grants
 
@@ -36,6 +36,6 @@ export class Permission {
   }
 }
 
-function refuse(why: string | null): void {
-  if (why !== null) throw new OtaError('NO_PERMISSION', why)
+function refuse(reason: string | null): void {
+  if (reason !== null) throw new OtaError('NO_PERMISSION', reason)
 }

@@ -8,11 +8,11 @@ import type { DrainLimits } from '../stall.ts'
 import type { HoldCounts } from './proxy.ts'
 
 const script = join(import.meta.dirname, 'main.js')
-const againMs = 200
+const restartMs = 200
 const settleMs = 2_000
 const none: HoldCounts = { passed: 0, held: 0, lost: 0, turnedAway: 0 }
 
-/** Keeps the holding process (slot `p`) alive and tells it who serves. */
+/** Supervises the hold proxy process (slot `p`) and tells it where to route. */
 export class HoldKeeper {
   readonly #pids: string
   readonly #drains = new Map<number, (lost: number) => void>()
@@ -42,12 +42,12 @@ export class HoldKeeper {
     return added(this.#before, this.#counts)
   }
 
-  /** Serves a socket; asked for again when the process has to be started anew. */
+  /** Serves a socket. `socket` is called again after a proxy restart. */
   open(name: string, socket: () => RawSocket | undefined): void {
     if (this.#sockets.has(name)) return
     this.#sockets.set(name, socket)
     if (this.#child === null) this.#start()
-    else this.#give(name, socket)
+    else this.#sendSocket(name, socket)
   }
 
   close(name: string): void {
@@ -55,7 +55,7 @@ export class HoldKeeper {
     this.#child?.send({ do: 'close', name })
   }
 
-  /** For how long a request may wait while nobody serves. */
+  /** Sets how long a request may be queued. */
   wait(ms: number): void {
     this.#waitMs = ms
     this.#child?.send({ do: 'wait', ms })
@@ -66,7 +66,7 @@ export class HoldKeeper {
     this.#child?.send({ do: 'flow', key, ports })
   }
 
-  /** Requests wait from now on; resolves when those on their way were answered, or in a while. */
+  /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
   async hold(): Promise<void> {
     this.#flow = null
     await this.#ask({ do: 'hold', settleMs })
@@ -102,28 +102,28 @@ export class HoldKeeper {
       })
     } catch (error) {
       if (!isSystemError(error)) throw error
-      this.#later()
+      this.#scheduleRestart()
       return
     }
     this.#child = child
     if (child.pid !== undefined) notePid(this.#pids, 'p', child.pid)
-    // A message to one that just ended: `exit` is what counts.
+    // Sending to an exited process fails; the `exit` handler deals with it.
     child.on('error', () => undefined)
-    child.on('message', (message) => this.#take(message))
+    child.on('message', (message) => this.#onMessage(message))
     child.once('exit', () => this.#ended(child))
-    for (const [name, socket] of this.#sockets) this.#give(name, socket)
+    for (const [name, socket] of this.#sockets) this.#sendSocket(name, socket)
     if (this.#waitMs !== null) child.send({ do: 'wait', ms: this.#waitMs })
     if (this.#flow !== null) child.send({ do: 'flow', ...this.#flow })
   }
 
-  #give(name: string, socket: () => RawSocket | undefined): void {
+  #sendSocket(name: string, socket: () => RawSocket | undefined): void {
     const found = socket()
     // A raw socket may be sent, which the types of Node leave out.
     if (found !== undefined)
       this.#child?.send({ do: 'open', name }, found as never, { keepOpen: true })
   }
 
-  #take(message: unknown): void {
+  #onMessage(message: unknown): void {
     const fields = new Map<string, unknown>(Object.entries(message ?? {}))
     const counts = fields.get('counts')
     // From our own program.
@@ -142,13 +142,13 @@ export class HoldKeeper {
     this.#drains.clear()
     this.#before = this.counts
     this.#counts = none
-    if (!this.#stopped && this.isUsed) this.#later()
+    if (!this.#stopped && this.isUsed) this.#scheduleRestart()
   }
 
-  #later(): void {
+  #scheduleRestart(): void {
     setTimeout(() => {
       if (!this.#stopped && this.#child === null && this.isUsed) this.#start()
-    }, againMs)
+    }, restartMs)
   }
 }
 

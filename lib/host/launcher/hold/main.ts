@@ -2,12 +2,12 @@ import { isRaw } from '../raw.ts'
 import { HoldProxy } from './proxy.ts'
 
 /**
- * The process that stands before an app with `proxy: hold`. It gets the listening sockets from the
- * launcher, one message each, and ends with it.
+ * Entry point of the proxy process for `proxy: hold`. It receives listening sockets from the
+ * launcher and exits with it.
  */
 const proxy = new HoldProxy()
-const tellMs = 200
-let told = ''
+const reportMs = 200
+let lastReported = ''
 
 process.on('message', (message: unknown, socket: unknown) => {
   if (typeof message !== 'object' || message === null) return
@@ -15,7 +15,7 @@ process.on('message', (message: unknown, socket: unknown) => {
   const { name, key, ports } = fields
   switch (fields['do']) {
     case 'open':
-      // A raw socket is what the types of Node leave out.
+      // Node's types omit raw handles.
       if (isRaw(socket)) proxy.serve(String(name)).listen(socket)
       break
     case 'close':
@@ -37,13 +37,13 @@ process.on('message', (message: unknown, socket: unknown) => {
   }
 })
 process.on('disconnect', () => process.exit(0))
-// The launcher ends us; its own signals are not ours.
+// Only the launcher stops this process.
 for (const signal of ['SIGINT', 'SIGHUP'] as const) process.on(signal, () => undefined)
-setInterval(tell, tellMs).unref()
+setInterval(reportCounts, reportMs).unref()
 
 async function drain({ key, drainMaxMs, stallMaxMs, id }: Record<string, unknown>): Promise<void> {
   const lost = await proxy.drain(String(key), Number(drainMaxMs), Number(stallMaxMs ?? Infinity))
-  tell()
+  reportCounts()
   process.send?.({ drained: id, lost })
 }
 
@@ -52,11 +52,11 @@ async function hold(settleMs: number, id: number): Promise<void> {
   process.send?.({ drained: id, lost: 0 })
 }
 
-function tell(): void {
+function reportCounts(): void {
   const { counts } = proxy
   const text = JSON.stringify(counts)
-  if (text === told) return
-  told = text
+  if (text === lastReported) return
+  lastReported = text
   process.send?.({ counts })
 }
 

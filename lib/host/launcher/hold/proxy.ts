@@ -8,7 +8,7 @@ import { Exchange } from './exchange.ts'
 import { encodeHead, headSize, isChunked, without } from './headers.ts'
 import { rejectUpgrade, Tunnel } from './tunnel.ts'
 
-/** What may wait while nobody serves; beyond it a request is turned away and counts as lost. */
+/** Queue limits. A request beyond them is rejected and counts as lost. */
 export interface HoldBounds {
   readonly requests: number
   readonly bytes: number
@@ -55,8 +55,8 @@ const drainCreditMs = 30_000
 const bodyBytesMax = 65_536
 
 /**
- * Speaks HTTP/1.1 at the border of requests. While nobody serves, a request of which no byte was
- * sent on waits its turn; one that was sent on is never sent again.
+ * An HTTP/1.1 proxy that queues requests while no process serves. A request that was even partly
+ * forwarded is never sent again.
  */
 export class HoldProxy {
   #bounds: HoldBounds
@@ -73,7 +73,7 @@ export class HoldProxy {
     this.#bounds = bounds
   }
 
-  /** For how long a request may wait that comes from now on. */
+  /** Sets how long a request may be queued. */
   set patienceMs(ms: number) {
     this.#bounds = { ...this.#bounds, ms }
   }
@@ -82,7 +82,7 @@ export class HoldProxy {
     return { ...this.#counts }
   }
 
-  /** A server for `name`, to be told what to listen on. */
+  /** Creates the server for `name`; the caller makes it listen. */
   serve(name: string): Server {
     const server = createServer({ keepAliveTimeout: clientIdleMs, requestTimeout: 0 })
     server.on('request', (request, response) => {
@@ -111,10 +111,7 @@ export class HoldProxy {
     if (server !== undefined) stopAccepting(server)
   }
 
-  /**
-   * From now on requests wait. Resolves when those on their way are answered, or `settleMs` are
-   * over: the app may let go of what it holds.
-   */
+  /** Starts queueing. Resolves when requests in flight finish, or after `settleMs`. */
   async hold(settleMs: number): Promise<void> {
     const backend = this.#active
     this.#active = null

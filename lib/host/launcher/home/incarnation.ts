@@ -6,16 +6,15 @@ import { ifPossible } from '../../failure.ts'
 const digits = 16
 
 /**
- * `inc`: the number of the life in charge, raised and durable before anything is started or put in
- * charge again. An app with a lower one than the newest must stay secondary, so two never write.
- * The file keeps its size and is written over in place, which works on a full disk too.
+ * The counter in `inc`, raised durably before each start or activation. An app with an older number
+ * must stay secondary, so two never write. The file is overwritten in place, which also works on a
+ * full disk.
  */
 export class Incarnation {
   readonly #path: string
   #last: number
   #reserved: number | null = null
 
-  /** Reads `inc` of the home; one that is missing or unreadable goes on above any earlier one. */
   constructor(home: string) {
     this.#path = join(home, 'inc')
     this.#last = read(this.#path)
@@ -25,7 +24,7 @@ export class Incarnation {
     return this.#last
   }
 
-  /** The next number, durable when this returns, unless the disk takes nothing at all. */
+  /** The next number, durable on return unless the disk is unwritable. */
   raise(): number {
     const next = this.#reserved ?? this.#write(this.#last + 1)
     this.#reserved = null
@@ -33,14 +32,14 @@ export class Incarnation {
     return next
   }
 
-  /** Makes the next number durable in advance: no disk stands in the way when it is needed. */
+  /** Persists the next number in advance, so that `raise` needs no disk access. */
   reserve(): void {
     this.#reserved ??= this.#write(this.#last + 1)
   }
 
   #write(next: number): number {
-    // One that turned read-only must not keep an app from its next start: numbers rise within this
-    // process, and one after it ends what it left behind before it counts.
+    // A read-only disk must not block a start. Numbers still rise within this launcher, and the
+    // next one stops leftover processes first.
     ifPossible(() => writeDurable(this.#path, String(next).padStart(digits, '0') + '\n'))
     return next
   }

@@ -6,9 +6,8 @@ const alphabet = 'ybndrfg8ejkmcpqxot1uwisza345h769'
 const letters = 52
 
 /**
- * The daemon that was installed with this launcher, named by what it is: its version and every byte
- * of its programs. It has the form of a release's name, so it can stand where one does. `script` is
- * its `bin/ota-node.js`. Times of files say nothing: an image or a package gives them any.
+ * A release-style name for the packaged daemon, hashed from its version and scripts. File times are
+ * unreliable in packages and images. `script` is its `bin/ota-node.js`.
  */
 export async function packagedName(script: string, version: string): Promise<string> {
   const folder = dirname(dirname(script))
@@ -29,7 +28,7 @@ async function programsIn(folder: string): Promise<readonly string[]> {
   return found.toSorted((a, b) => (a < b ? -1 : 1))
 }
 
-/** 32 bytes in z-base-32, as `trust` writes ids; the launcher does not load that room. */
+/** Encodes 32 bytes in z-base-32, because the launcher does not load `trust`. */
 function nameOf(hex: string): string {
   let rest = BigInt(`0x${hex}`) << 4n
   let name = ''

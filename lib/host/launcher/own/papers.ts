@@ -1,3 +1,4 @@
+/** The launcher's access to the `current` and `packaged` files of a home. */
 import {
   closeSync,
   fsyncSync,
@@ -11,19 +12,16 @@ import { join } from 'node:path'
 import { errorCode } from '../../../base/errors.ts'
 import { readablePointer, type Pointer } from '../../../records/pointer.ts'
 
-/** What `current` of the daemon's own network names; null: nothing, or nothing that can be read. */
+/** Null if `current` is missing or unreadable. */
 export function readPointer(home: string): Pointer | null {
   return readablePointer(readOrNull(join(home, 'current')))
 }
 
-/**
- * Begins anew from the daemon that was installed with this launcher, if that is another one than
- * was noted here: whoever installed a package since wants that one to run. True if it was so.
- */
+/** Resets self-update after a package change, so that the new package runs. True if it did. */
 export function beginFrom(home: string, packaged: string): boolean {
   const path = join(home, 'packaged')
   if (readOrNull(path)?.toString().trim() === packaged) return false
-  // The note comes last: cut off before it, all of this happens again.
+  // The marker is written last, so an interrupted reset is repeated.
   for (const name of ['journal', 'current']) rmSync(join(home, name), { force: true })
   const file = openSync(`${path}.tmp`, 'w', 0o600)
   try {

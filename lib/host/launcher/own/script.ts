@@ -2,9 +2,8 @@ import { lstatSync, readFileSync } from 'node:fs'
 import { join, resolve } from 'node:path'
 
 /**
- * The daemon that a tree holds: the script that its start line names after `node`. Null where the
- * line names anything else, or no file of the tree; it is read anew each time, for folders get
- * damaged.
+ * The script in a tree's `["node", SCRIPT]` start command; null for any other command or a file
+ * outside the tree. Not cached, because folders can be damaged.
  */
 export function daemonIn(tree: string): string | null {
   const [program, script, ...more] = startOf(tree)
@@ -19,7 +18,7 @@ function startOf(tree: string): readonly string[] {
     const start = typeof value === 'object' && value !== null && 'start' in value && value.start
     return Array.isArray(start) ? start.map(String) : []
   } catch (error) {
-    // Gone, not to be read, or no JSON: there is no daemon in it, whatever the cause.
+    // Missing, unreadable or invalid.
     if (error instanceof Error) return []
     throw error
   }

@@ -14,63 +14,62 @@ import { daemonIn } from './script.ts'
 
 type Name = 'a' | 'b'
 
-/** Starts in a row that never came to take control. */
+/** Consecutive starts allowed without taking control. */
 const silentMax = 3
-const judgeMs = 120_000
+const verifyTimeoutMs = 120_000
 const none = { connections: 0, open: 0, lost: 0 }
 
 export interface SuccessionParts {
-  /** The home of the daemon's own network. */
+  /** The self-update home. */
   readonly home: string
   readonly own: OwnDaemon
   readonly log: Log
-  /** Ends the daemon that runs and starts what `program` names then. */
+  /** Replaces the running daemon with the one that `program` returns. */
   readonly exchange: () => void
   readonly starts: () => number
-  /** A hand-over of the app is under way: the daemon that leads it stays. */
+  /** True during an app hand-over, when the daemon must not be replaced. */
   readonly isBusy: () => boolean
 }
 
 /**
- * Which daemon runs. To the home of its own network the daemon is an app like any other, and this
- * is its launcher: the same words on a socket of its own, two slots, one process. The old one leads
- * the hand-over until it asks for the new one to be started; then it is ended, and the new one goes
- * on from the journal. One that does not stay up, never takes control or is damaged makes place for
- * the one before, and that for the one that was installed, which is never removed.
+ * Chooses which daemon runs. The self-update home treats the daemon as an app, and this class acts
+ * as its launcher, with two slots but one process. When the old daemon asks to spawn the new one it
+ * is stopped, and the new one resumes from the journal. A daemon that crashes, never takes control
+ * or is damaged falls back to its predecessor, and finally to the packaged one.
  */
 export class Succession {
-  readonly #at: SuccessionParts
+  readonly #deps: SuccessionParts
   readonly #server: ControlServer
   readonly #slots: Record<Name, SlotView | null> = { a: null, b: null }
   /** Not started again by this launcher. */
   readonly #unfit = new Set<string>()
   #packaged = ''
   #live: Name = 'a'
-  /** What the process that runs was started from. */
-  #runs = ''
+  /** The release of the running daemon. */
+  #release = ''
   #pid: number | null = null
   #exits: readonly number[] = []
   #silent = 0
   #isGreeted = false
   #next: { readonly slot: Name; readonly release: string; readonly gen: string } | null = null
 
-  constructor(parts: SuccessionParts) {
-    this.#at = parts
+  constructor(deps: SuccessionParts) {
+    this.#deps = deps
     this.#server = new ControlServer((verb, request) => this.#perform(verb, request))
   }
 
-  /** Finds out which daemon is the one to start, and listens to it. */
+  /** Selects the first daemon and opens the control socket. */
   async open(): Promise<void> {
-    const { home, own, log } = this.#at
+    const { home, own, log } = this.#deps
     const run = join(home, 'run')
     mkdirSync(run, { recursive: true, mode: 0o700 })
     this.#packaged = await packagedName(own.script, own.version)
     if (beginFrom(home, this.#packaged)) log('own-daemon-begun', { packaged: this.#packaged })
     const pointer = readPointer(home)
-    // One on trial is started by the one before it, which counts its starts.
+    // A daemon on trial is started by its predecessor, which counts the starts.
     const isTried = pointer?.phase === 'trial'
     const first = isTried ? pointer.prev?.release : pointer?.release
-    this.#take('a', first ?? this.#packaged, pointer?.gen ?? '0-1')
+    this.#select('a', first ?? this.#packaged, pointer?.gen ?? '0-1')
     await this.#server.listen(socketPath(run, 'launcher.sock'))
   }
 
@@ -78,18 +77,18 @@ export class Succession {
     this.#server.close()
   }
 
-  /** The words of `packaged`, the installed daemon, or of the one that is to be started now. */
+  /** The command line of the next daemon, derived from the packaged one. */
   async program(packaged: readonly string[]): Promise<readonly string[]> {
     const next = this.#next
     this.#next = null
-    if (next !== null) this.#take(next.slot, next.release, next.gen)
-    while (this.#runs !== this.#packaged) {
-      const tree = join(this.#at.home, 'versions', this.#runs)
+    if (next !== null) this.#select(next.slot, next.release, next.gen)
+    while (this.#release !== this.#packaged) {
+      const tree = join(this.#deps.home, 'versions', this.#release)
       const script = daemonIn(tree)
-      if (script !== null && (await this.#isWhole(tree))) {
-        return packaged.map((word) => (word === this.#at.own.script ? script : word))
+      if (script !== null && (await this.#verify(tree))) {
+        return packaged.map((arg) => (arg === this.#deps.own.script ? script : arg))
       }
-      this.#leave('damaged')
+      this.#fallBack('damaged')
     }
     return packaged
   }
@@ -99,7 +98,7 @@ export class Succession {
     this.#pid = pid
     this.#isGreeted = false
     this.#set(this.#live, { status: 'up', pid })
-    return this.#runs !== this.#packaged
+    return this.#release !== this.#packaged
   }
 
   /** It took control: it could read its configuration, its keys and its journal. */
@@ -112,26 +111,23 @@ export class Succession {
     return this.#isGreeted
   }
 
-  /**
-   * It ended by itself; `final`: with a code that no restart can cure. True if another daemon is in
-   * its place now.
-   */
+  /** Handles an unexpected exit; `final` if a restart cannot help. True after a fallback. */
   exited(final: boolean, nowMs: number): boolean {
     this.#pid = null
     this.#next = null
     this.#exits = noteExit(this.#exits, nowMs)
-    if (this.#runs === this.#packaged) return false
+    if (this.#release === this.#packaged) return false
     this.#silent = this.#isGreeted ? 0 : this.#silent + 1
     const { length } = this.#exits
-    this.#at.log('own-daemon-exited', { release: this.#runs, silent: this.#silent, exits: length })
+    this.#deps.log('own-daemon-exited', { release: this.#release, silent: this.#silent, exits: length })
     if (!final && this.#silent < silentMax && !isCrashLoop(this.#exits)) return false
-    this.#leave('does not stay up')
+    this.#fallBack('does not stay up')
     return true
   }
 
-  /** A slot of the app changed: what waited for the end of a hand-over may be free to go on. */
+  /** Performs a pending replacement once no app hand-over is in progress. */
   look(): void {
-    if (this.#next !== null && !this.#at.isBusy()) this.#at.exchange()
+    if (this.#next !== null && !this.#deps.isBusy()) this.#deps.exchange()
   }
 
   #perform(verb: string, request: Record<string, unknown>): object {
@@ -158,9 +154,9 @@ export class Succession {
   }
 
   #spawn(slot: Name, { release, gen }: { readonly release: string; readonly gen: string }): void {
-    const { log } = this.#at
+    const { log } = this.#deps
     this.#slots[slot] = slotView({ release, gen })
-    if (release === this.#runs && this.#pid !== null) {
+    if (release === this.#release && this.#pid !== null) {
       this.#live = slot
       this.#set(slot, { status: 'up', pid: this.#pid })
       this.#server.tell({ slot, what: 'started', pid: this.#pid, ports: {} })
@@ -174,47 +170,47 @@ export class Succession {
     }
   }
 
-  /** To its own conductor it is gone; the process goes on until there is another. */
+  /** Reports the slot as ended; the process runs until it has a successor. */
   #end(slot: Name): void {
     this.#slots[slot] = null
     if (this.#next?.slot === slot) this.#next = null
     this.#server.tell({ slot, what: 'ended', lost: 0 })
   }
 
-  /** The release that runs is not started again; the one before takes its place. */
-  #leave(why: string): void {
-    const failed = this.#runs
+  /** Marks the running release unfit and selects its predecessor. */
+  #fallBack(reason: string): void {
+    const failed = this.#release
     this.#unfit.add(failed)
-    const pointer = readPointer(this.#at.home)
+    const pointer = readPointer(this.#deps.home)
     const before = pointer?.release === failed ? pointer.prev?.release : undefined
     const isFit = before !== undefined && !this.#unfit.has(before)
     const release = isFit ? before : this.#packaged
-    this.#at.log('own-daemon-left', { release: failed, why, to: release })
+    this.#deps.log('own-daemon-left', { release: failed, why: reason, to: release })
     this.#set(this.#live, { status: 'down', pid: null, exits: this.#exits })
     const gen = this.#slots[this.#live]?.gen ?? '0-1'
-    this.#take(this.#live === 'a' ? 'b' : 'a', release, gen)
+    this.#select(this.#live === 'a' ? 'b' : 'a', release, gen)
   }
 
-  #take(slot: Name, release: string, gen: string): void {
+  #select(slot: Name, release: string, gen: string): void {
     this.#live = slot
-    this.#runs = release
+    this.#release = release
     this.#exits = []
     this.#silent = 0
     this.#slots[slot] = slotView({ release, gen })
   }
 
   #set(slot: Name, change: Partial<SlotView>): void {
-    const held = this.#slots[slot]
-    if (held !== null) this.#slots[slot] = { ...held, ...change }
+    const view = this.#slots[slot]
+    if (view !== null) this.#slots[slot] = { ...view, ...change }
   }
 
-  /** The installed program judges the folder by what was signed, before anything in it runs. */
-  async #isWhole(tree: string): Promise<boolean> {
-    const { own, log } = this.#at
+  /** The packaged program verifies the tree before any code in it runs. */
+  async #verify(tree: string): Promise<boolean> {
+    const { own, log } = this.#deps
     return await new Promise((resolve) => {
-      const words = [own.script, 'verify', tree]
-      execFile(runningNode(), words, { timeout: judgeMs }, (error, _, said) => {
-        if (error !== null) log('own-daemon-damaged', { tree, said: said.slice(0, 400) })
+      const args = [own.script, 'verify', tree]
+      execFile(runningNode(), args, { timeout: verifyTimeoutMs }, (error, _, stderr) => {
+        if (error !== null) log('own-daemon-damaged', { tree, said: stderr.slice(0, 400) })
         resolve(error === null)
       })
     })
@@ -223,7 +219,7 @@ export class Succession {
   #view(): LauncherView {
     return {
       pid: process.pid,
-      daemonStarts: this.#at.starts(),
+      daemonStarts: this.#deps.starts(),
       slots: { ...this.#slots },
       routed: this.#live,
       armed: null,
