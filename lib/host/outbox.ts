@@ -1,18 +1,18 @@
-/** Hands things on in order, and keeps what comes before anybody listens. */
+/** Delivers items in order, buffering them until there is a listener. */
 export class Outbox<T> {
-  #listener: ((one: T) => void) | null = null
-  #early: T[] = []
+  #listener: ((item: T) => void) | null = null
+  #buffer: T[] = []
 
-  tell(one: T): void {
-    if (this.#listener === null) this.#early.push(one)
-    else this.#listener(one)
+  tell(item: T): void {
+    if (this.#listener === null) this.#buffer.push(item)
+    else this.#listener(item)
   }
 
-  /** Hears everything from now on, that before included. One listener. */
-  listen(listener: (one: T) => void): void {
+  /** Sets the single listener and flushes the buffer to it. */
+  listen(listener: (item: T) => void): void {
     this.#listener = listener
-    const early = this.#early
-    this.#early = []
-    for (const one of early) listener(one)
+    const buffered = this.#buffer
+    this.#buffer = []
+    for (const item of buffered) listener(item)
   }
 }

@@ -31,17 +31,17 @@ import {
 import { hookFailure, runLocalHook } from './state/local-hook.ts'
 import { planOf } from './state/plan.ts'
 
-/** What the signed release says about its artifact for this platform. */
+/** The signed properties of a release's artifact for this platform. */
 export interface ReleaseFacts {
   readonly platform: string
   readonly treeDigest: Bytes
   readonly entries: number
   readonly bytes: number
-  /** Left out: code, as far as anybody knows. */
+  /** Defaults to `code`. */
   readonly kind?: 'params' | 'code' | 'stateful'
-  /** The policy of the release starts it nowhere without a shadow; absent: it leaves that open. */
+  /** The release's policy requires a shadow on every node. */
   readonly needsShadow?: boolean
-  /** What the plan of the release bounds, where it is known. */
+  /** Time limits from the rollout plan, if known. */
   readonly deadlines?: Deadlines
 }
 
@@ -54,16 +54,16 @@ export interface FileOptions {
   readonly local: () => LocalApp
   readonly facts: Facts
   readonly release: (name: string) => ReleaseFacts | null
-  /** Whether a process can be made to count as another release; left out: no. */
+  /** Whether the launcher supports `renew`; false by default. */
   readonly renews?: () => boolean
-  /** Hears in words what a failure was; its reason alone is journaled. */
+  /** Receives failure messages; the journal keeps only the reason code. */
   readonly log?: Log
   readonly failures?: FailureRecorder
-  /** What else a tree must be to run here; rejects with `BAD_TREE`. Left out: nothing. */
+  /** Additional tree validation; rejects with `BAD_TREE`. */
   readonly check?: (tree: string) => Promise<void>
 }
 
-/** Commands that end in files, each with the event that answers it, if any does. */
+/** Executes the file system commands of a cutover and returns their result events. */
 export class FilePerformer {
   readonly #disk: Disk
   readonly #home: Home
@@ -101,9 +101,9 @@ export class FilePerformer {
   }
 
   /**
-   * Meets a release that runs here with the configuration as it is now, before it is started again:
-   * from this start on it counts. What cannot be met leaves all as it was, for no configuration
-   * keeps an app from starting that has run before; why not, in words, or null.
+   * Applies the current configuration to an installed release before it restarts. On failure the
+   * old run spec stays, so that bad config cannot keep the app down. Returns the error text or
+   * null.
    */
   async meetAgain(release: string): Promise<string | null> {
     await this.#removeCaches(release)
@@ -123,7 +123,7 @@ export class FilePerformer {
     }
   }
 
-  /** Why the preflight of a release would find no room now; "" if it would. */
+  /** Describes the disk space missing for a release; empty if there is enough. */
   async roomText(release: string): Promise<string> {
     try {
       if (this.#options.release(release) !== null) await this.#preflight(release)
@@ -190,21 +190,21 @@ export class FilePerformer {
     }
   }
 
-  /** Before anything is fetched: also for a copy of the state, should the release need one. */
+  /** Checks disk space before the fetch, including room for a copy of the state. */
   async #preflight(release: string): Promise<void> {
     const { bytes, entries } = this.#expected(release)
     const pointer = await this.#home.pointer()
-    const state = pointer === null ? null : await this.#copied(pointer)
+    const state = pointer === null ? null : await this.#copySize(pointer)
     await this.#home.preflight({ bytes, entries, ...(state === null ? {} : { state }) })
   }
 
-  /** What a copy of the state in use would take; null where it is never copied. */
-  async #copied({ release, gen }: Pair): Promise<Awaited<ReturnType<Home['stateSize']>> | null> {
+  /** The size of the live state; null if its class is never copied. */
+  async #copySize({ release, gen }: Pair): Promise<Awaited<ReturnType<Home['stateSize']>> | null> {
     const path = this.#home.runSpec(release)
     if ((await this.#disk.stat(path)) === null) return await this.#home.stateSize(gen)
     const { stateClass } = await readRunSpec(this.#disk, path)
-    const isOurs = stateClass === 'snapshot' || stateClass === 'append-only'
-    return isOurs ? await this.#home.stateSize(gen) : null
+    const isCopied = stateClass === 'snapshot' || stateClass === 'append-only'
+    return isCopied ? await this.#home.stateSize(gen) : null
   }
 
   async #prepare({ op, release, from }: Extract<Command, { tag: 'prepare' }>): Promise<Event> {
@@ -223,7 +223,7 @@ export class FilePerformer {
     await layParams(this.#disk, this.#home, { release, ota, from: from?.release ?? null })
     await writeRunSpec(this.#disk, this.#home.runSpec(release), spec)
     if (from !== null) {
-      const restarts = await this.#restarts(spec, from.release)
+      const restarts = await this.#needsRestart(spec, from.release)
       return { tag: 'prepared', op, plan: { ...plan, restarts } }
     }
     const { schema, class: kind } = ota.state
@@ -231,15 +231,15 @@ export class FilePerformer {
     return { tag: 'prepared', op, plan: { ...plan, gen: fresh } }
   }
 
-  /** What the operator says; who signed the release may ask for a shadow all the same. */
+  /** The operator's settings, with the shadow forced on if the signers require it. */
   #localFor(release: string): LocalApp {
-    const own = this.#options.local()
+    const local = this.#options.local()
     const { needsShadow = false } = this.#options.release(release) ?? {}
-    return needsShadow ? { ...own, shadow: 'require' } : own
+    return needsShadow ? { ...local, shadow: 'require' } : local
   }
 
-  /** Whether the app has to be started anew; it is told of parameters that it can take. */
-  async #restarts({ release, level }: RunSpec, from: string): Promise<boolean> {
+  /** False if the running app can apply the release as a parameter update. */
+  async #needsRestart({ release, level }: RunSpec, from: string): Promise<boolean> {
     const { kind } = this.#expected(release)
     if (kind !== 'params' || level < 2 || this.#options.renews?.() !== true) return true
     const change = { from, to: release }
@@ -247,15 +247,15 @@ export class FilePerformer {
     return restart === 'all' || !(await isSameCode(this.#disk, this.#home, change))
   }
 
-  /** What the running version declares of its state; its generation bears its schema. */
+  /** The running version's state rules. The generation name gives the schema as a fallback. */
   async #stateOf(from: Pair): Promise<StateBefore> {
-    const isThere = (await this.#disk.stat(this.#home.tree(from.release))) !== null
-    if (!isThere) return { schema: Number(from.gen.split('-')[0]), rules: null }
+    const exists = (await this.#disk.stat(this.#home.tree(from.release))) !== null
+    if (!exists) return { schema: Number(from.gen.split('-')[0]), rules: null }
     const { state } = await readOtaJson(this.#disk, this.#home.tree(from.release))
     return { schema: state.schema, rules: state }
   }
 
-  /** The operator's own command whose program is not in the new tree: the old version stays. */
+  /** Throws if the operator's command is missing for the new tree, so the old version stays. */
   async #checkCommand(spec: RunSpec): Promise<void> {
     const { release, argv } = spec
     const places = this.#home.places(release, '0-0')
@@ -264,49 +264,49 @@ export class FilePerformer {
     const paths = program.includes('/')
       ? [resolve(places.tree, program)]
       : path.split(':').map((folder) => join(folder, program))
-    for (const one of paths) {
-      if (await canRun(one)) return
+    for (const candidate of paths) {
+      if (await canRun(candidate)) return
     }
     throw new OtaError('CONFIG_INVALID', `[app] command: there is no program "${program}"`, {
-      hint: `release ${release} may have moved it: look into ${places.tree}`
+      hint: `release ${release} may have moved it; check ${places.tree}`
     })
   }
 
-  /** Replaces `current`; what the app finds at `state/live` follows. */
+  /** Replaces `current`, then updates the `state/live` link. */
   async #flip(pointer: Pointer): Promise<Event> {
     const { seq } = pointer
     const current = await this.#home.pointer()
     const isSame = current?.seq === seq
-    const isBack = current?.prev?.release === pointer.release && current.release !== pointer.release
-    if (!isSame && !isBack && pointer.phase === 'trial' && current !== null) {
-      const isAsked = (await this.#home.gens.metaOf(pointer.gen))?.op === pointer.op
-      if (!isAsked && !(await this.#ask('before', pointer))) {
+    const isRollback = current?.prev?.release === pointer.release && current.release !== pointer.release
+    if (!isSame && !isRollback && pointer.phase === 'trial' && current !== null) {
+      const hookRan = (await this.#home.gens.metaOf(pointer.gen))?.op === pointer.op
+      if (!hookRan && !(await this.#runHook('before', pointer))) {
         return { tag: 'flip-failed', seq, reason: 'hook' }
       }
     }
     await this.#withReserve(async () => {
-      // what was written since the hand-over stays for the operator to look at
-      if (isBack && current.gen !== pointer.gen) await this.#home.gens.reject(current.gen)
+      // Keep data written since the hand-over for the operator to inspect.
+      if (isRollback && current.gen !== pointer.gen) await this.#home.gens.reject(current.gen)
       await this.#disk.writeDurable(`${this.#home.path}/current`, encodePointer(pointer))
     })
     await this.#showLive(pointer.gen)
-    const isKept = pointer.phase === 'committed' && pointer.prev !== null && !isBack
-    if (isKept && current?.phase === 'trial') await this.#ask('after', pointer)
+    const isCommitted = pointer.phase === 'committed' && pointer.prev !== null && !isRollback
+    if (isCommitted && current?.phase === 'trial') await this.#runHook('after', pointer)
     return { tag: 'flipped', seq }
   }
 
-  /** A way back must not fail for want of a few bytes (S75). */
-  async #withReserve(deed: () => Promise<void>): Promise<void> {
+  /** Frees the reserve if needed: a rollback must not fail on a full disk (S75). */
+  async #withReserve(action: () => Promise<void>): Promise<void> {
     try {
-      await deed()
+      await action()
     } catch (error) {
       if (!isOtaError(error, 'NO_SPACE')) throw error
       await this.#home.spendReserve()
-      await deed()
+      await action()
     }
   }
 
-  /** For programs that insist on one path; the next flip mends it. */
+  /** Best effort: the next flip repairs the link. */
   async #showLive(gen: string): Promise<void> {
     try {
       await this.#home.gens.showLive(gen)
@@ -315,8 +315,8 @@ export class FilePerformer {
     }
   }
 
-  /** The operator's own program; false: it did not do its work. */
-  async #ask(when: 'before' | 'after', pointer: Pointer): Promise<boolean> {
+  /** Runs the operator's hook and returns whether it succeeded. */
+  async #runHook(when: 'before' | 'after', pointer: Pointer): Promise<boolean> {
     const { op, release, gen, prev } = pointer
     const env = {
       OTA_OP: String(op),
@@ -345,7 +345,7 @@ async function canRun(path: string): Promise<boolean> {
   )
 }
 
-/** The reason of a failure, null for one that is no release's and no disk's doing. */
+/** Maps an `OtaError` to a journal reason; null for any other error. */
 export function reasonOf(error: unknown): Reason | null {
   if (!isOtaError(error)) return null
   return REASONS[error.code] ?? 'unavailable'

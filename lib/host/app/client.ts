@@ -56,7 +56,7 @@ export class LauncherClient {
     })
     onLines(socket, (value) => client.#onMessage(value, onEvent))
     const view = await client.request('hello', { proto: [1, 1] })
-    // The launcher is our own program and of our own version range.
+    // The launcher is our own program, and `hello` has checked its protocol version.
     return { client, view: view as unknown as LauncherView }
   }
 
@@ -81,7 +81,7 @@ export class LauncherClient {
 
   /** Slots, ports, pids, traffic and lost requests, as the launcher knows them. */
   async view(): Promise<LauncherView> {
-    // As above.
+    // The launcher's responses are trusted.
     return (await this.request('list')) as unknown as LauncherView
   }
 
@@ -115,7 +115,7 @@ export class LauncherClient {
       this.#waiting.get(id)?.(value)
       this.#waiting.delete(id)
     }
-    // As above: an event comes from our own program.
+    // The launcher's events are trusted.
     else if (typeof ev === 'number') onEvent(value as unknown as LauncherEvent)
   }
 

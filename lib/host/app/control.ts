@@ -134,6 +134,6 @@ function isTag(tag: Said['tag']): (message: Said) => boolean {
 
 function failureReason(answer: Answer): string | null {
   if (answer === 'silence') return 'no answer'
-  if (answer === 'unsent') return 'it reads no control stream'
+  if (answer === 'unsent') return 'the app does not read its control stream'
   return 'reason' in answer ? answer.reason : 'no answer'
 }

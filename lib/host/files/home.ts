@@ -103,7 +103,7 @@ export class Home {
   async prepare(): Promise<void> {
     const found = await this.#disk.stat(this.path)
     if (found !== null && found.type !== 'folder') {
-      throw new OtaError('NO_PERMISSION', `the home "${this.path}" is a ${found.type}, no folder`)
+      throw new OtaError('NO_PERMISSION', `the home "${this.path}" is a ${found.type}, not a folder`)
     }
     if (found !== null && (found.mode & 0o022) !== 0) {
       throw new OtaError('NO_PERMISSION', `the home "${this.path}" is writable by others`, {

@@ -12,7 +12,7 @@ export async function takeLock(path: string): Promise<{ close(): Promise<void> }
   if (locks.tryLock(file.fd)) return file
   await file.close()
   throw new OtaError('LOCKED', `"${path}" is held by another daemon`, {
-    hint: 'one home has one daemon; several apps are several homes',
+    hint: 'only one daemon can use a home; give each app its own home',
     facts: { path }
   })
 }

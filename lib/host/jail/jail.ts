@@ -133,7 +133,7 @@ async function allowForExistingThreads(job: JailJob): Promise<JailJob> {
 
 function noJail(why: string, cause?: unknown): OtaError {
   const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
-  return new OtaError('CANNOT_BUILD', `the jail cannot be made: ${reason}`, {
+  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
     hint: 'it needs Linux with bubblewrap, or util-linux and user namespaces',
     cause
   })

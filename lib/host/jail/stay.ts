@@ -127,7 +127,7 @@ function eachLine(stream: NodeJS.ReadableStream, onLine: (line: string) => void)
 
 function noJail(why: string, cause?: unknown): OtaError {
   const reason = why === '' ? 'it exited during setup' : why.slice(0, 300)
-  return new OtaError('CANNOT_BUILD', `the jail cannot be made: ${reason}`, {
+  return new OtaError('CANNOT_BUILD', `cannot create the jail: ${reason}`, {
     hint: 'a shadow needs Linux, util-linux, iproute2 and user namespaces',
     cause
   })

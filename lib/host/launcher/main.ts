@@ -326,7 +326,7 @@ export class Launcher {
   }
 
   #send(name: 'a' | 'b', line: string): boolean {
-    if (!isSendable(line)) throw new Error('no line for an app')
+    if (!isSendable(line)) throw new Error('invalid control line')
     return this.#slots[name].say(line)
   }
 

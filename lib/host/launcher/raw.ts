@@ -59,7 +59,7 @@ export function isRaw(value: unknown): value is RawSocket {
 
 function create(...how: Parameters<Create>): RawSocket | number {
   const make = creator()
-  if (make === null) throw new Error('this Node binds no socket without accepting')
+  if (make === null) throw new Error('this Node version cannot bind a socket without accepting')
   return make(...how)
 }
 

@@ -139,7 +139,7 @@ async function bindAndListen(
   backlog: number
 ): Promise<{ socket: RawSocket; address: string }> {
   if (!canBind()) {
-    throw new OtaError('UNSUPPORTED', 'this Node passes no socket on: the app needs proxy mode', {
+    throw new OtaError('UNSUPPORTED', 'this Node cannot pass sockets: the app needs proxy mode', {
       hint: 'set [app] handover = "proxy", or run another version of Node'
     })
   }
@@ -175,7 +175,7 @@ async function copyOf(socket: RawSocket): Promise<RawSocket> {
     env: {}
   })
   return await new Promise((resolve, reject) => {
-    const failed = (): void => reject(new Error('no copy of a socket came back'))
+    const failed = (): void => reject(new Error('cannot duplicate the socket'))
     child.once('error', failed)
     child.once('exit', failed)
     child.once('message', (_message, copy: unknown) => {

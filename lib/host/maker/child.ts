@@ -3,33 +3,33 @@ import type { PackStep } from '../../artifact/patch/core.ts'
 import type { MakerWord, PatchOrder } from './order.ts'
 import { workOff } from './work.ts'
 
-/** Steps are told so often at most. */
+/** Minimum interval between progress messages. */
 const STEP_MS = 200
 
 /**
- * The process that makes patches: suffix arrays and brotli fill a core and much memory for minutes,
- * and both are gone at once when it is killed.
+ * Entry point of the patch process. Suffix arrays and brotli use a core and much memory for
+ * minutes; killing the process frees both at once.
  */
 process.once('message', (order: PatchOrder) => {
-  workOff(order, sayStep())
-    .then((made) => say({ tag: 'made', made }))
-    .catch((error: unknown) => say(failure(error)))
+  workOff(order, progressReporter())
+    .then((made) => send({ tag: 'made', made }))
+    .catch((error: unknown) => send(failure(error)))
 })
-// Who asked ends this process, or is gone.
+// Exit with the parent.
 process.once('disconnect', () => process.exit())
-// Ctrl-C reaches both: who asked decides.
+// Ctrl-C reaches both processes; the parent handles it.
 process.on('SIGINT', () => undefined)
-say({ tag: 'ready' })
+send({ tag: 'ready' })
 
-function sayStep(): (step: PackStep) => void {
-  let saidMs = 0
+function progressReporter(): (step: PackStep) => void {
+  let sentMs = 0
   return (step) => {
-    // the arrays of the window before
+    // Free the previous window's arrays.
     globalThis.gc?.()
     const nowMs = performance.now()
-    if (nowMs - saidMs < STEP_MS && step.done > 0) return
-    saidMs = nowMs
-    say({ tag: 'step', step })
+    if (nowMs - sentMs < STEP_MS && step.done > 0) return
+    sentMs = nowMs
+    send({ tag: 'step', step })
   }
 }
 
@@ -39,6 +39,6 @@ function failure(error: unknown): MakerWord {
   return { tag: 'failed', code: 'INTERNAL', message }
 }
 
-function say(word: MakerWord): void {
-  process.send?.(word)
+function send(message: MakerWord): void {
+  process.send?.(message)
 }

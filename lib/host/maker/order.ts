@@ -1,9 +1,9 @@
+/** Messages exchanged with the patch process. */
 import type { Pack } from '../../artifact/pack.ts'
 import type { BaseCost, PackStep } from '../../artifact/patch/core.ts'
 import type { TreeAt } from '../../artifact/patch/make.ts'
 import type { CoreRef } from '../../records/authority/release.ts'
 
-/** What a process that makes patches is told. */
 export interface PatchOrder {
   readonly to: {
     readonly folder: string
@@ -12,25 +12,24 @@ export interface PatchOrder {
   }
   /** Earlier trees, newest first, at most eight. */
   readonly bases: readonly TreeAt[]
-  /** A folder to prove patches in; it is made, and removed again. */
+  /** A temporary folder for verifying patches. */
   readonly scratch: string
-  /** A file that gets the blocks of the patch core. */
+  /** The file that receives the patch core's blocks. */
   readonly output: string
-  /** Bound of what the process takes in all; null: what the largest windows need. */
+  /** Memory limit of the whole process; null allows the largest windows. */
   readonly memoryBytes: number | null
-  /** Of brotli; 11 unless told. */
+  /** Brotli quality; 11 by default. */
   readonly quality?: number
 }
 
-/** What came of it; `core` null: nothing pays, and no file was written. */
+/** `core` is null if no patch was worthwhile; no file is written then. */
 export interface MadePatches {
   readonly core: CoreRef | null
-  /** As the bases stand in the order. */
+  /** In the order of `bases`. */
   readonly costs: readonly BaseCost[]
   readonly solidBytes: number | null
 }
 
-/** What such a process says. */
 export type MakerWord =
   | { readonly tag: 'ready' }
   | { readonly tag: 'step'; readonly step: PackStep }

@@ -3,12 +3,12 @@ import { packPatches, type BaseCost, type PackStep } from '../../artifact/patch/
 import { aloneDisk } from '../alone.ts'
 import type { MadePatches, PatchOrder } from './order.ts'
 
-/** Makes what is ordered, here and now; `core` and its file only if something pays. */
+/** Makes the patches in this process. Writes the output only if a patch is worthwhile. */
 export async function workOff(
-  order: PatchOrder,
+  job: PatchOrder,
   onStep: (step: PackStep) => void
 ): Promise<MadePatches> {
-  const { to, bases, scratch, output, memoryBytes, quality } = order
+  const { to, bases, scratch, output, memoryBytes, quality } = job
   const disk = aloneDisk()
   const costs: BaseCost[] = []
   const patches = await packPatches(disk, {
@@ -25,7 +25,7 @@ export async function workOff(
   return { core: patches.core, costs, solidBytes: patches.solidBytes }
 }
 
-/** Nobody asks a maker of patches for the tree core. */
+/** Patch creation never reads the tree core's blocks. */
 async function* noBlocks(): AsyncGenerator<never> {
   yield* await Promise.resolve([])
 }

@@ -5,8 +5,8 @@ import { ourFolder } from '../jail/program.ts'
 import { isIsolated } from './isolation.ts'
 import { Watch } from './watch.ts'
 
-/** An address for examples (RFC 5737): nobody has it, and here nothing leaves anyway. */
-const nowhere = '203.0.113.1'
+/** A documentation address (RFC 5737). No packet leaves the jail in any case. */
+const testAddress = '203.0.113.1'
 const port = 9
 
 // Anywhere else, the probe would send a real packet and capture the host's traffic.
@@ -17,20 +17,19 @@ if (!isInJail || !isIsolated(readFileSync('/proc/net/dev', 'latin1'))) {
 }
 
 /**
- * Program of the jail in which a machine is asked whether a network can be watched: sends one
- * packet to nowhere and says on descriptor 4 whether the watch saw it, in the way its argument
- * names.
+ * Entry point of the egress probe in a jail. Sends one packet and reports on descriptor 4 whether
+ * the monitor saw it. The argument selects the monitoring mode.
  */
-const how = process.argv[2] === 'full' ? 'full' : 'count'
+const mode = process.argv[2] === 'full' ? 'full' : 'count'
 const channel = new Socket({ fd: 4 })
-const watch = await Watch.start({ how, decoys: [] }, () => undefined)
+const monitor = await Watch.start({ how: mode, decoys: [] }, () => undefined)
 await new Promise<void>((resolve) => {
-  // a network without a route refuses to send, which is what is counted
-  createSocket('udp4').send('?', port, nowhere, () => resolve())
+  // Without a route the send fails, which is what `count` mode counts.
+  createSocket('udp4').send('?', port, testAddress, () => resolve())
 })
-const seen = await watch?.seen()
+const seen = await monitor?.seen()
 const isSeen =
   seen?.how === 'full'
-    ? seen.destinations.some((one) => one.host === nowhere && one.port === port)
+    ? seen.destinations.some((one) => one.host === testAddress && one.port === port)
     : (seen?.packets ?? 0) > 0
 channel.end(isSeen ? 'seen\n' : 'missed\n', () => process.exit(0))

@@ -1,7 +1,7 @@
 /**
- * Something a program tried to reach. `dns` is a question, `host` its name; `unix` a socket of the
- * machine, `host` its path, or its abstract name after "@"; `ip` any other protocol, `port` its
- * number. Port 0 where there is none.
+ * An endpoint that a program tried to reach. For `dns`, `host` is the queried name; for `unix`, the
+ * socket path or "@" and its abstract name; for `ip`, `port` is the protocol number. `port` is 0
+ * where it does not apply.
  */
 export interface Destination {
   readonly proto: 'tcp' | 'udp' | 'dns' | 'unix' | 'ip'
@@ -9,19 +9,19 @@ export interface Destination {
   readonly port: number
 }
 
-/** Undeclared ones that a verdict lists, at most. */
+/** Maximum undeclared destinations listed in a verdict. */
 export const destinationsMax = 64
-/** A watch remembers so many, declared ones and others. */
+/** Maximum destinations that a monitor records. */
 export const seenMax = 1_024
 
-/** One line for people, and the same for the same destination. */
+/** A readable form that also serves as a unique key. */
 export function showDestination({ proto, host, port }: Destination): string {
   if (proto === 'dns' || proto === 'unix') return `${proto} ${host}`
   if (proto === 'ip') return `ip protocol ${port} to ${host}`
   return `${proto} ${host.includes(':') ? `[${host}]` : host}:${port}`
 }
 
-/** Names of the wire hold what their sender likes: only what a name is made of is shown. */
+/** Truncates an untrusted name and replaces its unprintable characters. */
 export function cleanName(name: string, bytesMax = 255): string {
   return name.replaceAll(/[^\x21-\x7e]/g, '?').slice(0, bytesMax)
 }

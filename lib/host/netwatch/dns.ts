@@ -1,6 +1,6 @@
+/** Minimal DNS message handling for the jail's resolver. */
 import { cleanName } from './destination.ts'
 
-/** What somebody asks a resolver. */
 export interface Question {
   /** Lower case, without a final dot. */
   readonly name: string
@@ -13,39 +13,39 @@ const headerBytes = 12
 const labelsMax = 128
 export const typeA = 1
 
-/** The one question of a message; null for an answer, or what is no message. */
+/** Parses a query with one question; null for responses and malformed messages. */
 export function readQuestion(bytes: Uint8Array): Question | null {
   const [flags = 0x80, count = 0] = [bytes[2], bytes[5]]
   if (bytes.length < headerBytes || (flags & 0x80) !== 0 || count !== 1 || bytes[4] !== 0) {
     return null
   }
   const labels: string[] = []
-  let at = headerBytes
+  let offset = headerBytes
   for (;;) {
-    const length = bytes[at]
+    const length = bytes[offset]
     if (length === undefined || length > 63 || labels.length > labelsMax) return null
-    at++
+    offset++
     if (length === 0) break
-    if (at + length > bytes.length) return null
-    labels.push(String.fromCodePoint(...bytes.subarray(at, at + length)))
-    at += length
+    if (offset + length > bytes.length) return null
+    labels.push(String.fromCodePoint(...bytes.subarray(offset, offset + length)))
+    offset += length
   }
-  if (at + 4 > bytes.length) return null
-  const type = ((bytes[at] ?? 0) << 8) | (bytes[at + 1] ?? 0)
-  return { name: cleanName(labels.join('.').toLowerCase()), type, end: at + 4 }
+  if (offset + 4 > bytes.length) return null
+  const type = ((bytes[offset] ?? 0) << 8) | (bytes[offset + 1] ?? 0)
+  return { name: cleanName(labels.join('.').toLowerCase()), type, end: offset + 4 }
 }
 
-/** The answer to a message: one address (IPv4), or nothing of that kind where it is null. */
+/** Builds a response with one IPv4 address, or an empty one if `address` is null. */
 export function answerTo(
   query: Uint8Array,
   question: Question,
   address: readonly number[] | null
 ): Uint8Array {
   const head = query.slice(0, question.end)
-  // an answer, recursion there, no error; one question, no or one answer, nothing else
+  // Response, recursion available, no error; one question and at most one answer.
   head.set([0x81, 0x80, 0, 1, 0, address === null ? 0 : 1, 0, 0, 0, 0], 2)
   if (address === null) return head
-  // the name of the question, A, IN, a minute, four bytes
+  // Pointer to the question's name, type A, class IN, TTL 60 s, length 4.
   const record = [0xc0, headerBytes, 0, typeA, 0, 1, 0, 0, 0, 60, 0, 4, ...address]
   return Uint8Array.from([...head, ...record])
 }

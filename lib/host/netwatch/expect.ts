@@ -1,40 +1,40 @@
 import type { Destination } from './destination.ts'
 import { canonicalAddress, isInBlock } from './packet.ts'
 
-/** One line of `network.expect`: where a release says it goes. */
-interface Expected {
+/** A parsed entry of `network.expect`. */
+interface Rule {
   readonly proto: 'tcp' | 'udp'
   readonly host: string
   /** Null: any. */
   readonly port: number | null
-  /** Whether a question for a name may match as well. */
+  /** Whether DNS queries for the host match too. */
   readonly asks: boolean
 }
 
-const form = /^(tcp|udp):(\[[0-9a-fA-F:.]+\](?:\/\d+)?|[^:\s[\]]+):(\*|\d{1,5})$/
+const rulePattern = /^(tcp|udp):(\[[0-9a-fA-F:.]+\](?:\/\d+)?|[^:\s[\]]+):(\*|\d{1,5})$/
 
-function readExpected(text: string): Expected | null {
-  // any UDP packet; the names that a program asks for are still its own to declare
+function parseRule(text: string): Rule | null {
+  // Allows any UDP packet, but DNS names must still be declared.
   if (text === 'udp:dht') return { proto: 'udp', host: '*', port: null, asks: false }
-  const [, proto, host = '', port = ''] = form.exec(text) ?? []
+  const [, proto, host = '', port = ''] = rulePattern.exec(text) ?? []
   if (proto !== 'tcp' && proto !== 'udp') return null
   const bare = host.replaceAll(/[[\]]/g, '').toLowerCase()
-  const asks = canonicalAddress(bare.split('/')[0] ?? '') === null
-  return { proto, host: bare, port: port === '*' ? null : Number(port), asks }
+  const matchesDns = canonicalAddress(bare.split('/')[0] ?? '') === null
+  return { proto, host: bare, port: port === '*' ? null : Number(port), asks: matchesDns }
 }
 
 /**
- * A function that says whether a destination is one that the release declares. Names match names
- * and questions for them (`*.example.org` its subdomains, `*` anything), addresses and blocks match
- * addresses. A socket of the machine cannot be declared.
+ * Returns a predicate for the declared destinations. Names match connections and DNS queries
+ * (`*.example.org` matches subdomains, `*` anything); addresses and CIDR blocks match addresses.
+ * Unix sockets cannot be declared.
  */
 export function expects(lines: readonly string[]): (destination: Destination) => boolean {
-  const expected = lines.flatMap((line) => readExpected(line) ?? [])
+  const rules = lines.flatMap((line) => parseRule(line) ?? [])
   return ({ proto, host, port }) => {
     if (proto === 'unix' || proto === 'ip') return false
-    return expected.some((one) => {
-      if (proto === 'dns') return one.asks && matches(host, one.host)
-      return proto === one.proto && (one.port ?? port) === port && matches(host, one.host)
+    return rules.some((rule) => {
+      if (proto === 'dns') return rule.asks && matches(host, rule.host)
+      return proto === rule.proto && (rule.port ?? port) === port && matches(host, rule.host)
     })
   }
 }

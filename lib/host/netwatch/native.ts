@@ -1,12 +1,12 @@
 import { read } from 'node:fs'
 
-/** Calls of the machine that Node has not; they come through an optional package. */
+/** System calls that Node lacks, bound through the optional `koffi` package. */
 export interface Native {
-  /** A descriptor that reads what is sent to anywhere but this machine itself, oldest first. */
+  /** Opens a socket that captures outgoing packets to non-loopback addresses. */
   openPackets(): number
-  /** How many it could not hold since it was asked last. */
+  /** Packets dropped since the last call. */
   missedPackets(fd: number): number
-  /** A listening socket of exactly that abstract name, "@" a zero byte; Node fills names up. */
+  /** Listens on an exact abstract name, which Node would pad. "@" stands for a zero byte. */
   listenAbstract(name: string): number
 }
 
@@ -20,17 +20,17 @@ const allProtocols = 3
 const backlog = 128
 const bufferBytes = 1 << 22
 
-/** A read ends so often without a packet: only so can it be told to stop. */
+/** Receive timeout, so that the reader can notice a stop request. */
 const pollMicroseconds = 100_000n
 
 /**
- * Passes what goes out (the interface shows each packet twice) and does not go to 127/8 or ::1;
- * code, jumps and constant of each step. Loopback may be busy: it must not fill the buffer.
+ * A BPF program (code, jump if true, jump if false, constant). It accepts only outgoing packets,
+ * since loopback shows each twice, and skips 127/8 and ::1, which could fill the buffer.
  */
 const filter = [
-  [0x30, 0, 0, 0xfffff004], // kind of the packet
+  [0x30, 0, 0, 0xfffff004], // packet type
   [0x15, 0, 13, 4], // not outgoing: drop
-  [0x30, 0, 0, 0], // version of IP
+  [0x30, 0, 0, 0], // IP version
   [0x54, 0, 0, 0xf0],
   [0x15, 0, 2, 0x40],
   [0x30, 0, 0, 16], // IPv4: first byte of the target
@@ -46,17 +46,17 @@ const filter = [
   [0x06, 0, 0, 0] // drop
 ] as const
 
-/** Null where the package is not installed, or does not fit this machine. */
+/** Null if `koffi` is missing or does not support this host. */
 export async function loadNative(): Promise<Native | null> {
   try {
-    return await bindNative()
+    return await bindSyscalls()
   } catch {
-    // what cannot be loaded is not there: the watch counts then, and its report says so
+    // The caller falls back to counting packets.
     return null
   }
 }
 
-async function bindNative(): Promise<Native> {
+async function bindSyscalls(): Promise<Native> {
   const { default: koffi } = await import('koffi')
   const libc = koffi.load(null)
   const program = koffi.struct({ length: 'uint16_t', steps: 'void *' })
@@ -67,9 +67,9 @@ async function bindNative(): Promise<Native> {
   const set = libc.func('setsockopt', 'int', [...option, 'void *', 'uint32_t'])
   const attach = libc.func('setsockopt', 'int', [...option, koffi.pointer(program), 'uint32_t'])
   const get = libc.func('getsockopt', 'int', [...option, 'void *', 'void *'])
-  const checked = (what: string, answer: unknown): number => {
-    if (typeof answer === 'number' && answer >= 0) return answer
-    throw new Error(`${what} failed with errno ${koffi.errno()}`)
+  const checked = (call: string, result: unknown): number => {
+    if (typeof result === 'number' && result >= 0) return result
+    throw new Error(`${call} failed with errno ${koffi.errno()}`)
   }
   return {
     openPackets() {
@@ -101,7 +101,7 @@ async function bindNative(): Promise<Native> {
   }
 }
 
-/** Every machine that the package knows and Linux runs on here is little-endian. */
+/** All supported platforms are little-endian. */
 function filterBytes(): Uint8Array {
   const view = new DataView(new ArrayBuffer(filter.length * 8))
   for (const [index, [code, yes, no, value]] of filter.entries()) {
@@ -125,7 +125,7 @@ function wordBytes(value: number): Uint8Array {
   return new Uint8Array(view.buffer)
 }
 
-/** One packet, or null when none came in a while. */
+/** Reads one packet; null on timeout. */
 export async function nextPacket(fd: number, into: Uint8Array): Promise<Uint8Array | null> {
   return await new Promise((resolve, reject) => {
     read(fd, into, 0, into.length, null, (error, size) => {

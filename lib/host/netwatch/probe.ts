@@ -10,14 +10,14 @@ import type { WatchOrder } from './watch.ts'
 
 const timeMs = 20_000
 
-/** Whether this machine can watch the network of a jail in that way: one packet is tried. */
-export async function canWatch(jail: Jail, how: WatchOrder['how']): Promise<boolean> {
+/** Tests with one packet whether this host can monitor a jail's network in the given mode. */
+export async function canWatch(jail: Jail, mode: WatchOrder['how']): Promise<boolean> {
   const scratch = await fs.mkdtemp(join(tmpdir(), 'upswell-watch-'))
   let isSeen = false
   try {
     const node = await ownNode()
     const job = {
-      argv: ['node', pathInJail(new URL('./attempt.js', import.meta.url)), how],
+      argv: ['node', pathInJail(new URL('./attempt.js', import.meta.url)), mode],
       cwd: '/tmp',
       readOnly: [...node.places, ...(await ownPlaces(scratch))],
       writable: [],
@@ -25,7 +25,7 @@ export async function canWatch(jail: Jail, how: WatchOrder['how']): Promise<bool
       tmpBytes: 1 << 20,
       links: [],
       overlays: [],
-      network: how === 'full' ? ('everything' as const) : ('loopback' as const),
+      network: mode === 'full' ? ('everything' as const) : ('loopback' as const),
       signal: AbortSignal.timeout(timeMs)
     }
     await stayInJail(jail, job, {

@@ -2,19 +2,19 @@ import { createSocket, type Socket } from 'node:dgram'
 import { createServer, type Server } from 'node:net'
 import { answerTo, readQuestion, typeA } from './dns.ts'
 
-/** Where programs of a watched jail find their resolver; nobody else answers there. */
+/** The name server address inside a monitored jail. */
 export const resolverAddress = '10.255.255.1'
 const port = 53
 const messageBytesMax = 4_096
 
 /**
- * Addresses that no network has (198.18.0.0/15, set apart for measuring): each name gets one of its
- * own, so that what is sent there afterwards can be told by its name.
+ * Each name gets its own address from the benchmarking range 198.18.0.0/15, so that later packets
+ * can be mapped back to the name.
  */
 const firstAddress = ((198 << 24) | (18 << 16)) >>> 0
 const namesMax = 4_096
 
-/** A resolver that knows every name and writes all questions down. */
+/** A fake DNS server that resolves every name and reports each query. */
 export class Resolver {
   readonly #onName: (name: string) => void
   readonly #numbers = new Map<string, number>()
@@ -50,7 +50,7 @@ export class Resolver {
     this.#socket.on('error', () => undefined)
   }
 
-  /** The name that got an address from here; null for any other address. */
+  /** The name that this address was assigned to, if any. */
   nameOf(address: string): string | null {
     return this.#names.get(address) ?? null
   }

@@ -1,23 +1,22 @@
 import { cleanName } from './destination.ts'
 
-/** A socket of this machine that a program could connect to without any network. */
+/** A Unix socket on the host, which is reachable without a network. */
 export interface ListeningSocket {
   readonly kind: 'path' | 'abstract'
-  /** From the root, or the abstract name; the system shows a zero byte in one as "@". */
+  /** An absolute path or an abstract name, with zero bytes shown as "@". */
   readonly name: string
 }
 
-/** More of them than this are not watched; a report says so. */
+/** Maximum number of sockets to monitor. */
 export const socketsMax = 256
-/** Of the address of a socket; the zero byte before an abstract name is shown as well. */
+/** The size of `sun_path`, including an abstract name's leading zero byte. */
 const nameMax = 108
 const accepting = 0x1_0000
-/** libc asks there by itself, whatever the program is. */
-const ofNameService = /^\/(?:var\/)?run\/nscd\//
+/** libc contacts nscd on behalf of any program. */
+const nscdPath = /^\/(?:var\/)?run\/nscd\//
 
 /**
- * The sockets that listen on this machine, from `/proc/net/unix`: stream sockets, each name once.
- * What no jail could put a decoy in place of is left out.
+ * The distinct listening stream sockets in `/proc/net/unix` for which a jail can create a decoy.
  */
 export function listeningSockets(table: string): readonly ListeningSocket[] {
   const found = new Map<string, ListeningSocket>()
@@ -26,7 +25,7 @@ export function listeningSockets(table: string): readonly ListeningSocket[] {
       /^\S+ \S+ \S+ (\S+) (\S+) \S+ +\d+ (.+)$/.exec(line) ?? []
     const isStream = Number.parseInt(type, 16) === 1
     if (!isStream || (Number.parseInt(flags, 16) & accepting) === 0) continue
-    if (cleanName(name) !== name || name.length > nameMax || ofNameService.test(name)) continue
+    if (cleanName(name) !== name || name.length > nameMax || nscdPath.test(name)) continue
     if (name.startsWith('@')) {
       found.set(name, { kind: 'abstract', name: name.slice(1) })
     } else if (isPlainPath(name)) {

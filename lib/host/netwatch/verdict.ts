@@ -1,13 +1,13 @@
 import { destinationsMax, showDestination, type Destination } from './destination.ts'
 import { expects } from './expect.ts'
 
-/** What a watch saw. */
+/** The traffic that an egress monitor observed. */
 export type Seen =
   | {
       readonly how: 'full'
-      /** Each once, in the order they were tried first. */
+      /** Distinct, in order of first use. */
       readonly destinations: readonly Destination[]
-      /** Seen beyond those that are listed. */
+      /** Attempts that no longer fitted in the list. */
       readonly more: number
       /** Packets that the reader missed. */
       readonly missed: number
@@ -22,13 +22,13 @@ export interface Verdict {
   readonly answer: 'pass' | 'fail' | 'unavailable'
   /** At most 64. */
   readonly unexpected: readonly Destination[]
-  /** In words, for an answer that is not `pass`. */
+  /** The explanation, unless the answer is `pass`. */
   readonly why: string
 }
 
 /**
- * Compares what was tried with what the release declares and with what the version before it tried
- * in its own shadow. What was not seen whole is never passed.
+ * Compares observed traffic with the declared destinations and those of the previous version. An
+ * incomplete observation never passes.
  */
 export function judgeSeen(
   seen: Seen,
@@ -37,10 +37,10 @@ export function judgeSeen(
 ): Verdict {
   const isExpected = expects(expect)
   const known = new Set(before.map(showDestination))
-  const strange = seen.destinations.filter(
-    (one) => !isExpected(one) && !known.has(showDestination(one))
+  const undeclared = seen.destinations.filter(
+    (destination) => !isExpected(destination) && !known.has(showDestination(destination))
   )
-  if (strange.length > 0) return failed(strange)
+  if (undeclared.length > 0) return failed(undeclared)
   if (seen.how === 'full') {
     if (seen.more > 0) return { ...failed([]), why: `${seen.more} destinations beyond the list` }
     if (seen.missed === 0) return { answer: 'pass', unexpected: [], why: '' }
@@ -52,10 +52,10 @@ export function judgeSeen(
   return { answer, unexpected: [], why }
 }
 
-function failed(strange: readonly Destination[]): Verdict {
-  const names = strange.map(showDestination)
+function failed(undeclared: readonly Destination[]): Verdict {
+  const names = undeclared.map(showDestination)
   const shown = names.slice(0, 3).join(', ')
   const more = names.length > 3 ? ` and ${names.length - 3} more` : ''
-  const unexpected = strange.slice(0, destinationsMax)
+  const unexpected = undeclared.slice(0, destinationsMax)
   return { answer: 'fail', unexpected, why: `undeclared: ${shown}${more}` }
 }

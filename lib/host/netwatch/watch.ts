@@ -9,9 +9,9 @@ import { Resolver, resolverAddress } from './resolver.ts'
 import type { ListeningSocket } from './sockets.ts'
 import type { Seen } from './verdict.ts'
 
-/** A socket of the machine, and where its decoy listens in the jail. */
+/** A stand-in, inside the jail, for a Unix socket of the host. */
 export interface Decoy extends ListeningSocket {
-  /** For `path`: the file that the path in the jail leads to. */
+  /** For `path` sockets: where the decoy actually listens. */
   readonly at: string
 }
 
@@ -26,49 +26,49 @@ const [tcp, udp, icmp, icmp6] = [6, 17, 1, 58]
 const dnsPort = 53
 
 /**
- * Watches the network it runs in, from before the program starts until it is asked what it saw.
- * It belongs into a network namespace of its own with nothing but loopback.
+ * Records the outgoing traffic of its network namespace, which must have only loopback. Start it
+ * before the program.
  */
 export class Watch {
-  readonly #order: WatchOrder
+  readonly #options: WatchOrder
   readonly #onFirst: (destination: Destination) => void
   readonly #seen = new Map<string, Destination>()
   readonly #servers: Server[] = []
   readonly #resolver: Resolver
-  #native: Native | null = null
+  #syscalls: Native | null = null
   #packets: number | null = null
   #more = 0
   #missed = 0
   #before = 0
-  /** Rises each time the reader found nothing more to read. */
+  /** Incremented whenever the reader has drained the socket. */
   #quiet = 0
   #wakers: (() => void)[] = []
   #closed = false
 
-  private constructor(order: WatchOrder, onFirst: (destination: Destination) => void) {
-    this.#order = order
+  private constructor(options: WatchOrder, onFirst: (destination: Destination) => void) {
+    this.#options = options
     this.#onFirst = onFirst
-    this.#resolver = new Resolver((name) => this.#note({ proto: 'dns', host: name, port: 0 }))
+    this.#resolver = new Resolver((name) => this.#record({ proto: 'dns', host: name, port: 0 }))
   }
 
-  /** Null where this cannot be watched in the way that was ordered. */
+  /** Null if the requested mode is unavailable. */
   static async start(
-    order: WatchOrder,
+    options: WatchOrder,
     onFirst: (destination: Destination) => void
   ): Promise<Watch | null> {
-    const watch = new Watch(order, onFirst)
-    return (await watch.#start()) ? watch : null
+    const monitor = new Watch(options, onFirst)
+    return (await monitor.#start()) ? monitor : null
   }
 
-  /** What was tried so far; all that was sent before is in it. */
+  /** The traffic so far, including every packet sent before this call. */
   async seen(): Promise<Seen> {
     const destinations = [...this.#seen.values()]
-    if (this.#order.how === 'count') {
+    if (this.#options.how === 'count') {
       const packets = (countNow() ?? Number.MAX_SAFE_INTEGER) - this.#before
       return { how: 'count', packets, destinations }
     }
     await this.#quiesce()
-    if (this.#packets !== null) this.#missed += this.#native?.missedPackets(this.#packets) ?? 0
+    if (this.#packets !== null) this.#missed += this.#syscalls?.missedPackets(this.#packets) ?? 0
     const [listed, more, missed] = [[...this.#seen.values()], this.#more, this.#missed]
     return { how: 'full', destinations: listed, more, missed }
   }
@@ -76,42 +76,42 @@ export class Watch {
   close(): void {
     this.#closed = true
     for (const server of this.#servers) server.close()
-    if (this.#order.how === 'full') this.#resolver.close()
+    if (this.#options.how === 'full') this.#resolver.close()
   }
 
   async #start(): Promise<boolean> {
-    this.#native = await loadNative()
-    for (const decoy of this.#order.decoys) await this.#put(decoy)
-    if (this.#order.how === 'count') {
+    this.#syscalls = await loadNative()
+    for (const decoy of this.#options.decoys) await this.#addDecoy(decoy)
+    if (this.#options.how === 'count') {
       const before = countNow()
       this.#before = before ?? 0
       return before !== null
     }
-    if (this.#native === null) return false
+    if (this.#syscalls === null) return false
     try {
-      this.#packets = this.#native.openPackets()
+      this.#packets = this.#syscalls.openPackets()
       await this.#resolver.listen()
     } catch {
-      // a kernel that forbids raw packets or the port: not watched, which is what null says
+      // The kernel forbids raw sockets or the DNS port.
       return false
     }
     void this.#readAll(this.#packets)
     return true
   }
 
-  /** One that cannot be made is not there for the program either: it finds nothing. */
-  async #put(decoy: Decoy): Promise<void> {
+  /** If a decoy cannot be created, the program simply finds no socket there. */
+  async #addDecoy(decoy: Decoy): Promise<void> {
     const server = createServer((socket) => {
       const { kind, name } = decoy
       const host = kind === 'abstract' ? `@${name.replace(/@+$/, '')}` : name
-      this.#note({ proto: 'unix', host, port: 0 })
+      this.#record({ proto: 'unix', host, port: 0 })
       socket.on('error', () => undefined).destroy()
     })
     await new Promise<void>((resolve) => {
       server.once('error', () => resolve())
       if (decoy.kind === 'path') return server.listen(decoy.at, () => resolve())
       const fd =
-        this.#native === null ? null : tried(() => this.#native?.listenAbstract(decoy.name))
+        this.#syscalls === null ? null : orNull(() => this.#syscalls?.listenAbstract(decoy.name))
       return fd === null || fd === undefined ? resolve() : server.listen({ fd }, () => resolve())
     })
     server.on('error', () => undefined).unref()
@@ -124,10 +124,10 @@ export class Watch {
       while (!this.#closed) {
         const bytes = await nextPacket(fd, buffer)
         if (bytes === null) this.#settle()
-        else this.#take(readPacket(bytes))
+        else this.#onPacket(readPacket(bytes))
       }
     } catch {
-      // whatever ended the reading, from here on nothing is seen
+      // Later packets go unseen, so mark the observation incomplete.
       this.#missed++
     }
     this.#closed = true
@@ -136,23 +136,23 @@ export class Watch {
     this.#packets = null
   }
 
-  #take(packet: Packet | null): void {
+  #onPacket(packet: Packet | null): void {
     if (packet === null) return
     const { protocol, source, target, sourcePort, targetPort: port, opens, payload } = packet
     if (protocol === icmp || protocol === icmp6) return
     if (protocol === tcp && !opens) return
-    // questions to our resolver are told by itself, and its answers are nobody's
+    // The resolver reports its own queries, and its responses are not the app's traffic.
     if (target === resolverAddress && port === dnsPort) return
     if (source === resolverAddress && sourcePort === dnsPort) return
     const host = this.#resolver.nameOf(target) ?? target
-    if (protocol === tcp) return this.#note({ proto: 'tcp', host, port })
-    if (protocol !== udp) return this.#note({ proto: 'ip', host, port: protocol })
-    this.#note({ proto: 'udp', host, port })
+    if (protocol === tcp) return this.#record({ proto: 'tcp', host, port })
+    if (protocol !== udp) return this.#record({ proto: 'ip', host, port: protocol })
+    this.#record({ proto: 'udp', host, port })
     const question = port === dnsPort ? readQuestion(payload) : null
-    if (question !== null) this.#note({ proto: 'dns', host: question.name, port: 0 })
+    if (question !== null) this.#record({ proto: 'dns', host: question.name, port: 0 })
   }
 
-  #note(destination: Destination): void {
+  #record(destination: Destination): void {
     const clean = { ...destination, host: cleanName(destination.host) }
     const key = showDestination(clean)
     if (this.#seen.has(key)) return
@@ -182,17 +182,16 @@ export class Watch {
 }
 
 function countNow(): number | null {
-  return tried(() => noRoutes(text('/proc/net/snmp'), text('/proc/net/snmp6')))
+  return orNull(() => noRoutes(readText('/proc/net/snmp'), readText('/proc/net/snmp6')))
 }
 
-function text(path: string): string {
-  return tried(() => readFileSync(path, 'latin1')) ?? ''
+function readText(path: string): string {
+  return orNull(() => readFileSync(path, 'latin1')) ?? ''
 }
 
-/** Null where the machine refuses. */
-function tried<T>(deed: () => T): T | null {
+function orNull<T>(action: () => T): T | null {
   try {
-    return deed()
+    return action()
   } catch {
     return null
   }

@@ -9,27 +9,27 @@ import { Home } from '../files/home.ts'
 import { daemonIn } from '../launcher/own/script.ts'
 
 /**
- * Readies the home of the daemon's own network: the daemon that was installed stands there as a
- * version like any other, so that there is something to go back to and the first release takes its
- * turn as every other one. Told again it changes nothing. The launcher has noted its name.
+ * Prepares the self-update home. The packaged daemon, named by the launcher, is installed as an
+ * ordinary version, so that the first release follows the normal rollout and can be rolled back.
+ * Idempotent.
  */
 export async function layOwnHome(disk: Disk, path: string, facts: Facts): Promise<void> {
-  const noted = toText((await disk.read(join(path, 'packaged'))) ?? fromText('')).trim()
-  if (!isReleaseName(noted)) {
+  const packaged = toText((await disk.read(join(path, 'packaged'))) ?? fromText('')).trim()
+  if (!isReleaseName(packaged)) {
     throw new OtaError('INTERNAL', `the launcher of "${path}" did not say which daemon it has`, {
-      hint: 'stop it and start it again: it is older than [self] network'
+      hint: 'restart ota-node: the launcher was started before [self] network was set'
     })
   }
   const home = new Home(disk, path)
   await home.prepare()
-  const tree = home.tree(noted)
-  if ((await disk.stat(home.runSpec(noted))) === null) {
+  const tree = home.tree(packaged)
+  if ((await disk.stat(home.runSpec(packaged))) === null) {
     await disk.makeFolder(tree)
-    const text = JSON.stringify({ ...standIn, version: facts.daemon })
+    const text = JSON.stringify({ ...packagedOtaJson, version: facts.daemon })
     await disk.writeDurable(join(tree, 'ota.json'), fromText(text))
     const ota = decodeOtaJson(fromText(text))
-    const spec = makeRunSpec({ release: noted, ota }, noLocalApp, facts)
-    await writeRunSpec(disk, home.runSpec(noted), spec)
+    const spec = makeRunSpec({ release: packaged, ota }, noLocalApp, facts)
+    await writeRunSpec(disk, home.runSpec(packaged), spec)
   }
   if ((await disk.stat(join(path, 'current'))) !== null) return
   const gen = await home.gens.fresh({ schema: 0, class: 'none', from: null, op: 0 })
@@ -37,7 +37,7 @@ export async function layOwnHome(disk: Disk, path: string, facts: Facts): Promis
     v: 1,
     seq: 1,
     op: 0,
-    release: noted,
+    release: packaged,
     gen,
     phase: 'committed',
     prev: null
@@ -45,8 +45,8 @@ export async function layOwnHome(disk: Disk, path: string, facts: Facts): Promis
   await disk.writeDurable(join(path, 'current'), encodePointer(first))
 }
 
-/** What the installed daemon says of itself where releases bring an `ota.json`. */
-const standIn = {
+/** The `ota.json` that represents the packaged daemon. */
+const packagedOtaJson = {
   ota: 1,
   name: 'ota-node',
   start: ['node', 'ota-node.js'],
@@ -54,7 +54,7 @@ const standIn = {
   state: { class: 'none' }
 }
 
-/** `BAD_TREE` for a release that is no daemon, or one that brings state of its own. */
+/** Throws `BAD_TREE` unless the release is a daemon without app state. */
 export async function checkDaemon(disk: Disk, tree: string): Promise<void> {
   const { state } = await readOtaJson(disk, tree)
   if (daemonIn(tree) === null) {
@@ -64,7 +64,7 @@ export async function checkDaemon(disk: Disk, tree: string): Promise<void> {
   }
   if (state.class !== 'none') {
     throw new OtaError('BAD_TREE', `a daemon has no state of class ${state.class}`, {
-      hint: 'write "state": { "class": "none" }: its memory lies in the home'
+      hint: 'set "state": { "class": "none" }: the daemon keeps its data in the home'
     })
   }
 }

@@ -1,3 +1,4 @@
+/** Makes sure that the app user can reach the home. */
 import { chmod, mkdir, realpath, stat } from 'node:fs/promises'
 import { dirname } from 'node:path'
 import { OtaError } from '../../base/errors.ts'

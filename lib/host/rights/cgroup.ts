@@ -1,3 +1,4 @@
+/** Per-slot cgroups (v2) for resource limits, OOM detection and clean-up. */
 import { mkdir, readFile, rmdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import { errnoOf } from '../failure.ts'
@@ -5,24 +6,24 @@ import type { Limits } from './limits.ts'
 
 const mount = '/sys/fs/cgroup'
 const controllers = ['memory', 'pids'] as const
-/** Where this process goes, since a group with children may hold no process of its own. */
+/** The child group for this process: a group with children cannot hold processes. */
 const leaf = 'upswell'
 
 /**
- * The control group that systemd delegated to this unit, made ready for children, or null: another
- * version of control groups, a container, or no delegation. Moves this process into a leaf of it.
+ * Prepares the cgroup that systemd delegated to this unit and moves this process into a leaf of it.
+ * Null under cgroup v1, in a container or without delegation.
  */
 export async function delegated(
   root = mount,
   pid: number | 'self' = 'self'
 ): Promise<string | null> {
   const own = /^0::(\/.*)$/m.exec(await read(`/proc/${pid}/cgroup`))?.[1]
-  // The top group is nobody's to divide, and what it holds is the whole machine.
+  // The root group holds the whole host and must not be modified.
   if (own === undefined || own === '/') return null
   return await prepared(join(root, own))
 }
 
-/** Makes children of a group possible; null where the system does not let us. */
+/** Enables controllers for child groups; null if that is not permitted. */
 export async function prepared(group: string): Promise<string | null> {
   const offered = (await read(join(group, 'cgroup.controllers'))).trim().split(' ')
   if (!controllers.every((name) => offered.includes(name))) return null
@@ -35,7 +36,7 @@ export async function prepared(group: string): Promise<string | null> {
   return isDone ? group : null
 }
 
-/** The group of one slot with its limits in force, or null where it cannot be made. */
+/** Creates a slot's group with its limits; null on failure. */
 export async function slotGroup(
   group: string,
   slot: string,
@@ -44,21 +45,21 @@ export async function slotGroup(
   const folder = join(group, `slot-${slot}`)
   const isDone = await attempt(async () => {
     await mkdir(folder, { recursive: true })
-    await writeFile(join(folder, 'memory.max'), bound(limits.memory))
-    await writeFile(join(folder, 'pids.max'), bound(limits.pids))
-    // One process that goes over must not leave half an app.
+    await writeFile(join(folder, 'memory.max'), formatLimit(limits.memory))
+    await writeFile(join(folder, 'pids.max'), formatLimit(limits.pids))
+    // An OOM kill takes down the whole app, not one of its processes.
     await writeFile(join(folder, 'memory.oom.group'), '1')
   })
   return isDone ? folder : null
 }
 
-/** How often the system ended a process for want of memory; 0 where it does not say. */
+/** The host's OOM kill count; 0 if unknown. */
 export async function machineOomKills(): Promise<number> {
   const text = await read('/proc/vmstat')
   return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
 }
 
-/** How often the system ended a process of this group for its memory. */
+/** The group's OOM kill count. */
 export async function oomKills(folder: string): Promise<number> {
   const text = await read(join(folder, 'memory.events'))
   return Number(/^oom_kill (\d+)$/m.exec(text)?.[1] ?? 0)
@@ -74,7 +75,7 @@ export async function dropGroup(folder: string): Promise<boolean> {
   return await attempt(async () => await rmdir(folder))
 }
 
-function bound(value: number | null): string {
+function formatLimit(value: number | null): string {
   return value === null ? 'max' : String(value)
 }
 
@@ -82,10 +83,10 @@ async function read(path: string): Promise<string> {
   return await readFile(path, 'utf8').catch(() => '')
 }
 
-/** False where the system refuses; what is no refusal of the system is ours, and thrown. */
-async function attempt(deed: () => Promise<unknown>): Promise<boolean> {
+/** Returns false on a system error and throws any other. */
+async function attempt(action: () => Promise<unknown>): Promise<boolean> {
   try {
-    await deed()
+    await action()
     return true
   } catch (error) {
     if (errnoOf(error) === null) throw error

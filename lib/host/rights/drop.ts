@@ -1,3 +1,4 @@
+/** Wraps a command so that it runs as the app user, unprivileged and within its limits. */
 import { constants } from 'node:fs'
 import { access, readFile } from 'node:fs/promises'
 import { isAbsolute, join } from 'node:path'
@@ -6,47 +7,45 @@ import { delegated } from './cgroup.ts'
 import { limitsOf, prlimitWords, type Limits, type LimitsView, type Means } from './limits.ts'
 import type { AppUser, HomeMount } from './user.ts'
 
-/** How a program is started with no more rights than it needs. */
 export interface Dropped {
-  /** The program behind the programs that take rights away; each becomes the next, pid kept. */
+  /** The wrappers and the command. Each wrapper calls `exec`, so the PID is kept. */
   readonly argv: readonly string[]
-  /** For `spawn`, where no program does it: user and group together clear the other groups. */
+  /** For `spawn`, when there is no `setpriv`. Setting both IDs clears the other groups. */
   readonly uid?: number
   readonly gid?: number
   readonly limits: LimitsView
-  /** It and its children can gain no rights any more, whatever they execute. */
+  /** Whether `no_new_privs` is set. */
   readonly noNewPrivileges: boolean
 }
 
-/** Enters a control group while still allowed to, then goes on; the group is word 0. */
+/** Joins the cgroup named by `$0` while still privileged. */
 const enter = 'echo $$ > "$0/cgroup.procs" && exec "$@"'
 
 /**
- * The start of a program as `user`, in bounds. Groups are cleared, capabilities and the way to new
- * ones taken (`setpriv`); without `setpriv` the caller's `spawn` drops user and groups. `group`:
- * the control group of this slot, made before, or null.
+ * Uses `setpriv` to switch user, clear groups and capabilities and forbid new privileges. Without
+ * it, the caller's `spawn` switches user. `group` is the slot's existing cgroup.
  */
 export function dropRights(
   argv: readonly string[],
-  want: { readonly user: AppUser | null; readonly limits: Limits; readonly group?: string | null },
-  means: Means
+  options: { readonly user: AppUser | null; readonly limits: Limits; readonly group?: string | null },
+  support: Means
 ): Dropped {
-  const { user, group = null } = want
-  const inGroup = group !== null && means.cgroup !== null ? group : null
-  const limits = limitsOf(want.limits, { ...means, cgroup: inGroup }, user)
-  const words = [...prlimitWords(limits, means), ...argv]
-  const { setpriv } = means
-  // Only as root another user can be had: elsewhere all is one user, which `doctor` says.
-  const other = means.isRoot ? user : null
+  const { user, group = null } = options
+  const inGroup = group !== null && support.cgroup !== null ? group : null
+  const limits = limitsOf(options.limits, { ...support, cgroup: inGroup }, user)
+  const command = [...prlimitWords(limits, support), ...argv]
+  const { setpriv } = support
+  // Only root can switch users; `doctor` reports when that is not possible.
+  const other = support.isRoot ? user : null
   if (setpriv === null) {
     const ids = other === null ? {} : { uid: other.uid, gid: other.gid }
-    return { argv: words, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
+    return { argv: command, ...ids, limits: withoutGroup(limits), noNewPrivileges: false }
   }
-  const who =
+  const userArgs =
     other === null
       ? []
       : [`--reuid=${other.uid}`, `--regid=${other.gid}`, '--clear-groups', '--inh-caps=-all']
-  const dropped = [setpriv, ...who, '--no-new-privs', '--', ...words]
+  const dropped = [setpriv, ...userArgs, '--no-new-privs', '--', ...command]
   const entered = inGroup === null ? [] : ['/bin/sh', '-c', enter, inGroup]
   const mounted = other?.mount === undefined ? [] : mountArgv(other.mount)
   return { argv: [...entered, ...mounted, ...dropped], limits, noNewPrivileges: true }
@@ -69,13 +68,13 @@ function mountArgv({ unshare, closed, home }: HomeMount): readonly string[] {
 /** Without `setpriv` nothing runs before the drop that could enter the group. */
 function withoutGroup(limits: LimitsView): LimitsView {
   const none = { value: null, by: 'nothing' } as const
-  const of = (one: LimitsView['memory']) => (one.by === 'cgroup' ? none : one)
+  const of = (limit: LimitsView['memory']) => (limit.by === 'cgroup' ? none : limit)
   return { memory: of(limits.memory), pids: of(limits.pids), nofile: limits.nofile }
 }
 
 /**
- * What this machine offers, found by trying; asked once at the start of a launcher. `look`: only
- * looked at, so that no control group is made ready and this process stays where it is.
+ * Detects the confinement tools of this host. With `look`, no cgroup is prepared and this process
+ * stays in its own.
  */
 export async function findMeans({ look = false } = {}): Promise<Means> {
   const [setpriv, prlimit, cgroup, nofileHard] = await Promise.all([
@@ -87,7 +86,7 @@ export async function findMeans({ look = false } = {}): Promise<Means> {
   return { setpriv, prlimit, cgroup, nofileHard, isRoot: process.getuid?.() === 0 }
 }
 
-/** The hard limit of open files of this process; null: none, or not told here. */
+/** Null if unlimited or unknown. */
 async function hardOpenFiles(): Promise<number | null> {
   const text = await readFile('/proc/self/limits', 'utf8').catch(() => '')
   const found = /^Max open files\s+\S+\s+(\S+)/m.exec(text)?.[1]
@@ -96,8 +95,8 @@ async function hardOpenFiles(): Promise<number | null> {
 }
 
 /**
- * Why a program could not be executed: an errno name, or null when it is there. Asked before a
- * start, since behind the programs that drop rights its absence reads as an exit.
+ * The errno that executing a program would give, or null. Checked in advance, because behind the
+ * wrappers a missing program looks like an ordinary exit.
  */
 export async function whyNoProgram(
   program: string,
@@ -107,11 +106,11 @@ export async function whyNoProgram(
     return (await findProgram(program, path)) === null ? 'ENOENT' : null
   }
   const file = isAbsolute(program) ? program : join(cwd, program)
-  const reach = async (how: number): Promise<boolean> =>
-    await access(file, how).then(
+  const canAccess = async (mode: number): Promise<boolean> =>
+    await access(file, mode).then(
       () => true,
       () => false
     )
-  if (!(await reach(constants.F_OK))) return 'ENOENT'
-  return (await reach(constants.X_OK)) ? null : 'EACCES'
+  if (!(await canAccess(constants.F_OK))) return 'ENOENT'
+  return (await canAccess(constants.X_OK)) ? null : 'EACCES'
 }

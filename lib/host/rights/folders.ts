@@ -1,3 +1,4 @@
+/** Folder operations that an unprivileged user cannot redirect with symlinks. */
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
 import { join, relative, sep } from 'node:path'
@@ -9,48 +10,47 @@ const { O_DIRECTORY, O_NOFOLLOW, O_RDONLY } = constants
 const othersWrite = 0o022
 
 /**
- * Refuses a way from `home` to `path` (below it) on which another user could put something else: a
- * link, a file in place of a folder, a folder that group or others may write, or one that belongs
- * to somebody else than us, up to `path` itself, which may be the app's. Throws `NO_PERMISSION`.
+ * Throws `NO_PERMISSION` if another user could tamper with the path from `home` to `path`. Each
+ * component must be a real folder, not writable by group or others, and owned by this user or root.
+ * The last one may belong to the app user.
  */
 export async function checkWay(home: string, path: string, user: AppUser | null): Promise<void> {
   const steps = relative(home, path).split(sep)
-  if (steps[0] === '..') throw refusal(path, `does not lie in the home "${home}"`)
-  let at = home
-  await checkStep(at, null)
+  if (steps[0] === '..') throw refusal(path, `is outside the home "${home}"`)
+  let current = home
+  await checkStep(current, null)
   for (const [index, step] of steps.entries()) {
     if (step === '') continue
-    at = join(at, step)
-    await checkStep(at, index === steps.length - 1 ? user : null)
+    current = join(current, step)
+    await checkStep(current, index === steps.length - 1 ? user : null)
   }
 }
 
 async function checkStep(path: string, user: AppUser | null): Promise<void> {
-  const found = await onDisk('look at', path, async () => await fs.lstat(path))
-  const fault = faultOf(found, user)
-  if (fault !== null) throw refusal(path, fault)
+  const stats = await onDisk('look at', path, async () => await fs.lstat(path))
+  const problem = findProblem(stats, user)
+  if (problem !== null) throw refusal(path, problem)
 }
 
-function faultOf(found: Stats, user: AppUser | null): string | null {
-  if (found.isSymbolicLink()) return 'is a link, and its target could be anything'
-  if (!found.isDirectory()) return 'is no folder'
-  if ((found.mode & othersWrite) !== 0) return 'may be written by group or others'
-  const own = process.getuid?.() ?? found.uid
-  const isOurs = found.uid === own || found.uid === 0 || found.uid === user?.uid
-  return isOurs ? null : `belongs to user ${found.uid}`
+function findProblem(stats: Stats, user: AppUser | null): string | null {
+  if (stats.isSymbolicLink()) return 'is a link, and its target could be anything'
+  if (!stats.isDirectory()) return 'is not a folder'
+  if ((stats.mode & othersWrite) !== 0) return 'may be written by group or others'
+  const own = process.getuid?.() ?? stats.uid
+  const isTrusted = stats.uid === own || stats.uid === 0 || stats.uid === user?.uid
+  return isTrusted ? null : `belongs to user ${stats.uid}`
 }
 
 /**
- * Gives an existing folder to the app, through a handle that was opened without following a link,
- * so that nothing can be put in its place between the look and the deed. What lies in it is left:
- * privileged code never walks into a folder of the app. Throws `NO_PERMISSION`.
+ * Chowns a folder to the app user through a no-follow handle, so that it cannot be swapped after
+ * the check. Its contents are left alone. Throws `NO_PERMISSION`.
  */
 export async function giveFolder(path: string, user: AppUser): Promise<void> {
   const handle = await openFolder(path)
   try {
     const { uid, gid } = await handle.stat()
     if (uid === user.uid && gid === user.gid) return
-    await onDisk('give away', path, async () => {
+    await onDisk('change the owner of', path, async () => {
       await handle.chown(user.uid, user.gid)
       await handle.chmod(0o700)
       await handle.sync()
@@ -65,15 +65,15 @@ async function openFolder(path: string): Promise<fs.FileHandle> {
     return await fs.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   } catch (cause) {
     const errno = errnoOf(cause)
-    // A link at the end reads as one of these two.
-    if (errno === 'ELOOP' || errno === 'ENOTDIR') throw refusal(path, 'is a link, or no folder')
+    // A final symlink gives one of these two errors.
+    if (errno === 'ELOOP' || errno === 'ENOTDIR') throw refusal(path, 'is a link, or not a folder')
     return await onDisk('open', path, async () => await Promise.reject(cause as Error))
   }
 }
 
-function refusal(path: string, fault: string): OtaError {
-  return new OtaError('NO_PERMISSION', `"${path}" ${fault}: nothing is done there`, {
-    hint: `look at it, and put back a folder of the right owner: ls -ld ${path}`,
+function refusal(path: string, problem: string): OtaError {
+  return new OtaError('NO_PERMISSION', `"${path}" ${problem}: refusing to use it`, {
+    hint: `inspect it and restore a folder with the right owner: ls -ld ${path}`,
     facts: { path }
   })
 }

@@ -1,6 +1,7 @@
+/** Decides which resource limits can be enforced, and by which mechanism. */
 import type { AppUser } from './user.ts'
 
-/** What one app may use at most; null: as much as the machine has. */
+/** An app's resource limits; null means unlimited. */
 export interface Limits {
   readonly memory: number | null
   readonly pids: number | null
@@ -9,11 +10,11 @@ export interface Limits {
 
 export const noLimits: Limits = { memory: null, pids: null, nofile: null }
 
-/** What this machine offers for bounding a program. */
+/** The confinement tools available on this host. */
 export interface Means {
-  /** Folder of the control group that was delegated to this home, with memory and pids in it. */
+  /** The delegated cgroup, with the memory and pids controllers. */
   readonly cgroup: string | null
-  /** Whole path, or null where it is not installed. */
+  /** Absolute path; null if not installed. */
   readonly setpriv: string | null
   readonly prlimit: string | null
   readonly isRoot: boolean
@@ -21,10 +22,9 @@ export interface Means {
   readonly nofileHard: number | null
 }
 
-/** What holds a limit in force. */
 export type LimitedBy = 'cgroup' | 'prlimit' | 'nothing'
 
-/** A limit and what holds it; the value is what is in force, not what was asked for. */
+/** The enforced value, which may differ from the requested one, and its mechanism. */
 export interface Limited {
   readonly value: number | null
   readonly by: LimitedBy
@@ -39,55 +39,54 @@ export interface LimitsView {
 const unlimited: Limited = { value: null, by: 'nothing' }
 
 /**
- * Which limits hold on this machine and by what. Memory and processes are held for the whole app by
- * a control group; else by `prlimit`: memory then for each process by itself, and the number of
- * processes only where the app has a user of its own, since the system counts by user.
+ * A cgroup limits memory and processes for the whole app. The fallback, `prlimit`, limits memory
+ * per process, and processes only if the app has its own user, since the kernel counts per user.
  */
-export function limitsOf(asked: Limits, means: Means, user: AppUser | null): LimitsView {
-  const { cgroup, prlimit, nofileHard } = means
-  const within = cgroup !== null
-  const alone = prlimit !== null
-  const nofile = asked.nofile === null ? null : Math.min(asked.nofile, nofileHard ?? Infinity)
+export function limitsOf(requested: Limits, support: Means, user: AppUser | null): LimitsView {
+  const { cgroup, prlimit, nofileHard } = support
+  const hasCgroup = cgroup !== null
+  const hasPrlimit = prlimit !== null
+  const nofile = requested.nofile === null ? null : Math.min(requested.nofile, nofileHard ?? Infinity)
   return {
-    memory: held(asked.memory, within ? 'cgroup' : alone ? 'prlimit' : null),
-    pids: held(asked.pids, within ? 'cgroup' : alone && user !== null ? 'prlimit' : null),
-    nofile: held(nofile, alone ? 'prlimit' : null)
+    memory: enforced(requested.memory, hasCgroup ? 'cgroup' : hasPrlimit ? 'prlimit' : null),
+    pids: enforced(requested.pids, hasCgroup ? 'cgroup' : hasPrlimit && user !== null ? 'prlimit' : null),
+    nofile: enforced(nofile, hasPrlimit ? 'prlimit' : null)
   }
 }
 
-/** The smaller of two limits, part by part. */
+/** The smaller value of each limit. */
 export function stricter(a: Limits, b: Limits): Limits {
   return {
-    memory: least(a.memory, b.memory),
-    pids: least(a.pids, b.pids),
-    nofile: least(a.nofile, b.nofile)
+    memory: minLimit(a.memory, b.memory),
+    pids: minLimit(a.pids, b.pids),
+    nofile: minLimit(a.nofile, b.nofile)
   }
 }
 
 /**
- * Words before the program that bound it by `prlimit`; nothing where it is not installed. Memory is
- * the data segment: a JavaScript engine reserves far more addresses than it ever uses.
+ * The `prlimit` command prefix; empty if it is not installed. It limits the data segment, because a
+ * JavaScript engine reserves far more address space than it uses.
  */
 export function prlimitWords(view: LimitsView, { prlimit }: Means): readonly string[] {
   if (prlimit === null) return []
   return [
     prlimit,
     '--core=0:0',
-    ...word('nofile', view.nofile),
-    ...word('nproc', view.pids),
-    ...word('data', view.memory)
+    ...flag('nofile', view.nofile),
+    ...flag('nproc', view.pids),
+    ...flag('data', view.memory)
   ]
 }
 
-function word(name: string, { value, by }: Limited): readonly string[] {
+function flag(name: string, { value, by }: Limited): readonly string[] {
   return value === null || by !== 'prlimit' ? [] : [`--${name}=${value}:${value}`]
 }
 
-function held(value: number | null, by: LimitedBy | null): Limited {
+function enforced(value: number | null, by: LimitedBy | null): Limited {
   return value === null || by === null ? unlimited : { value, by }
 }
 
-function least(a: number | null, b: number | null): number | null {
+function minLimit(a: number | null, b: number | null): number | null {
   const both = [a, b].filter((value) => value !== null)
   return both.length === 0 ? null : Math.min(...both)
 }

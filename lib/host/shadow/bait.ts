@@ -1,43 +1,43 @@
+/** Detects a shadow's attempts to write to the live state. */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { walkState } from '../state/walk.ts'
 
 const entriesMax = 2_000
 const shownMax = 16
-/** Of a large file the first part is enough to be found and written to; it takes no blocks. */
+/** Decoy files are sparse and capped at this size. */
 const sizeMax = 1 << 30
 
 /**
- * A folder that looks like the live state and holds nothing: the same names and sizes, every file
- * empty. In a jail it stands where the live state would be, so that a program which writes there
- * instead of where it was told finds what it looks for, and leaves a trace.
+ * Creates a folder with the names and sizes of the live state but no data. It is mounted at the
+ * live state's path, so a program that writes there leaves a trace.
  */
 export async function layBait(live: string, into: string): Promise<void> {
   await fs.mkdir(into, { recursive: true, mode: 0o700 })
   let left = entriesMax
   await walkState(live, async ({ path, stats }) => {
     if (left-- <= 0 || path === '') return
-    const at = join(into, path)
-    if (stats.isDirectory()) await fs.mkdir(at, { recursive: true, mode: 0o700 })
+    const target = join(into, path)
+    if (stats.isDirectory()) await fs.mkdir(target, { recursive: true, mode: 0o700 })
     if (!stats.isFile()) return
-    await fs.mkdir(dirname(at), { recursive: true, mode: 0o700 })
-    await fs.writeFile(at, '', { mode: 0o600 })
-    await fs.truncate(at, Math.min(stats.size, sizeMax))
+    await fs.mkdir(dirname(target), { recursive: true, mode: 0o700 })
+    await fs.writeFile(target, '', { mode: 0o600 })
+    await fs.truncate(target, Math.min(stats.size, sizeMax))
   })
 }
 
 export type Prints = ReadonlyMap<string, string>
 
-/** What every entry was last changed by. Nobody can set the time of a change of its own will. */
+/** Fingerprints every entry. Includes ctime, which a program cannot set. */
 export async function printsOf(folder: string): Promise<Prints> {
-  const prints = new Map<string, string>()
+  const fingerprints = new Map<string, string>()
   await walkState(folder, ({ path, stats: { ino, size, mode, ctimeMs } }) => {
-    prints.set(path, `${ino} ${size} ${mode} ${ctimeMs}`)
+    fingerprints.set(path, `${ino} ${size} ${mode} ${ctimeMs}`)
   })
-  return prints
+  return fingerprints
 }
 
-/** Paths that were made, changed or removed between two looks; "." is the folder itself. */
+/** Paths created, changed or removed; "." is the folder itself. */
 export function changedPaths(before: Prints, after: Prints): readonly string[] {
   const paths = [...new Set([...before.keys(), ...after.keys()])]
   const changed = paths.filter((path) => before.get(path) !== after.get(path))

@@ -24,57 +24,57 @@ import {
 import { failedConnections } from './refused.ts'
 import { signalGroup } from '../signal-group.ts'
 
-const lookMs = 100
+const pollMs = 100
 const meterMs = 500
 const backlog = 128
-/** Number of a life below that of any live process. */
-const shadowLife = 0
+/** Lower than the incarnation number of any live process. */
+const shadowIncarnation = 0
 
 type Outcome = Pick<InsideEnd, 'answer' | 'reason' | 'why' | 'exitCode' | 'signal' | 'errno'>
 const passed: Outcome = { answer: 'pass', reason: null, why: '' }
 const failed = (reason: InsideReason, why: string): Outcome => ({ answer: 'fail', reason, why })
-const unable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
+const unavailable = (why: string): Outcome => ({ answer: 'unavailable', reason: null, why })
 
-/** Runs the app of an order from its start to the end of the window, and says how it fared. */
+/** Runs inside the jail: starts the app, observes it for the window and reports the result. */
 export class Inside {
   readonly #order: ShadowOrder
-  readonly #say: (word: ShadowWord) => void
+  readonly #send: (message: ShadowWord) => void
   readonly #clock = realClock()
   readonly #meter = new Meter([1, process.pid])
   #ports: Readonly<Record<string, number>> = {}
-  /** Where its sockets were bound: an address may leave the port open. */
+  /** Bound addresses, with port 0 resolved. */
   readonly #bound = new Map<string, string>()
   #readyMs: number | null = null
   #selfCheck: InsideEnd['selfCheck'] = 'silent'
   #probe: string | null = null
   /** Failed connections that were health probes, not the app's. */
   #refusedProbes = 0
-  /** The first thing that ends the shadow before its time. */
+  /** The first outcome that ended the shadow early. */
   #early: Outcome | null = null
   #wake: () => void = () => undefined
 
-  constructor(order: ShadowOrder, say: (word: ShadowWord) => void) {
+  constructor(order: ShadowOrder, send: (message: ShadowWord) => void) {
     this.#order = order
-    this.#say = say
+    this.#send = send
   }
 
-  /** Never rejects: what goes wrong in here and is not the app's is `unavailable`. */
+  /** Never rejects: an error that is not the app's fault gives `unavailable`. */
   async run(): Promise<InsideEnd> {
-    const { watch: look } = this.#order
+    const { watch: egress } = this.#order
     let watch: Watch | null = null
     let outcome: Outcome
     let seen: InsideEnd['seen'] = null
     try {
       watch =
-        look === null
+        egress === null
           ? null
-          : await Watch.start(look, (destination) => {
-              this.#say({ tag: 'tried', destination })
+          : await Watch.start(egress, (destination) => {
+              this.#send({ tag: 'tried', destination })
             })
-      outcome = await this.#live()
+      outcome = await this.#runApp()
       seen = watch === null ? null : await watch.seen()
     } catch (error) {
-      outcome = unable(error instanceof Error ? error.message : 'the shadow broke down')
+      outcome = unavailable(error instanceof Error ? error.message : 'internal error in the shadow')
     }
     watch?.close()
     const [meters, readyMs, selfCheck] = [this.#meter.meters, this.#readyMs, this.#selfCheck]
@@ -82,10 +82,10 @@ export class Inside {
     return { ...outcome, meters, seen, readyMs, selfCheck, refused, probe: this.#probe }
   }
 
-  async #live(): Promise<Outcome> {
-    const missing = this.#missing()
+  async #runApp(): Promise<Outcome> {
+    const missing = this.#missingProgram()
     if (missing !== null) {
-      return { ...unable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
+      return { ...unavailable(`the jail has no program "${missing}"`), errno: 'ENOENT' }
     }
     const sockets = this.#bind()
     await this.#choosePorts()
@@ -94,7 +94,7 @@ export class Inside {
     const stop = this.#measure()
     try {
       const outcome = await this.#observe(startedMs, channel)
-      return outcome.answer === 'pass' ? await this.#askToEnd(child, channel) : outcome
+      return outcome.answer === 'pass' ? await this.#checkStop(child, channel) : outcome
     } finally {
       stop()
       channel?.close()
@@ -103,8 +103,8 @@ export class Inside {
     }
   }
 
-  /** Null: it is there. What an operator put in place of the start line may lie anywhere. */
-  #missing(): string | null {
+  /** The program's name if it is missing, as an operator's command may be; otherwise null. */
+  #missingProgram(): string | null {
     const { argv, cwd, env } = this.#order
     const [program = ''] = argv
     const folders = program.includes('/') ? [cwd] : (env['PATH'] ?? '').split(':')
@@ -115,7 +115,7 @@ export class Inside {
     const sockets = new Map<string, RawSocket>()
     for (const { name, address, how } of this.#order.listen) {
       if (how !== 'passed') continue
-      const { host, port } = parts(address)
+      const { host, port } = splitAddress(address)
       const socket = bindRaw(host, port)
       if (!isRaw(socket)) throw new Error(`cannot bind ${address}: errno ${-socket}`)
       sockets.set(name, socket)
@@ -138,22 +138,22 @@ export class Inside {
   } {
     const { release, gen, argv, env, cwd, pass, listen } = this.#order
     const ports = listen.flatMap(({ name, how }) => (how === 'port' ? [name] : []))
-    // Nothing is accepted here: it listens, is given away and closed before the loop turns.
+    // Listen, pass on and close within one tick, so that this process accepts nothing.
     for (const socket of sockets.values()) socket.listen(backlog)
     const { child, stream } = startProcess({
       order: { release, gen, argv, env, cwd, ports, signal: 'SIGTERM', pass },
       ports: this.#ports,
-      incarnation: shadowLife,
+      incarnation: shadowIncarnation,
       socket: (name) => sockets.get(name)?.fd,
       output: (bytes) => void process.stderr.write(bytes),
-      dress: (words) => ({ argv: this.#dressed(words) })
+      dress: (command) => ({ argv: this.#confine(command) })
     })
     for (const socket of sockets.values()) socket.close()
-    child.once('error', (error) => this.#end(unable(`it cannot be started: ${error.message}`)))
+    child.once('error', (error) => this.#end(unavailable(`the app could not be started: ${error.message}`)))
     child.once('exit', (code, signal) => {
-      const how = signal === null ? `with ${code}` : `by ${signal}`
-      const when = this.#readyMs === null ? 'before it was ready' : 'while it was watched'
-      this.#end({ ...failed('exit', `it ended ${how} ${when}`), exitCode: code, signal })
+      const how = signal === null ? `exited with code ${code}` : `was killed by ${signal}`
+      const when = this.#readyMs === null ? 'before it was ready' : 'during observation'
+      this.#end({ ...failed('exit', `the app ${how} ${when}`), exitCode: code, signal })
     })
     return { child, channel: stream === null ? null : this.#listen(stream) }
   }
@@ -161,68 +161,68 @@ export class Inside {
   #listen(stream: Socket): Channel {
     return new Channel(stream, {
       watchdogMs: this.#order.pass.watchdogMs,
-      onSaid: (said) => {
-        if (said.tag !== 'health') return
-        this.#selfCheck = said.reason === null ? 'ok' : 'bad'
-        if (said.reason !== null) this.#end(failed('health', `it says of itself: ${said.reason}`))
+      onSaid: (message) => {
+        if (message.tag !== 'health') return
+        this.#selfCheck = message.reason === null ? 'ok' : 'bad'
+        if (message.reason !== null) this.#end(failed('health', `the app reports: ${message.reason}`))
       },
-      onSilent: () => this.#end(failed('watchdog', 'it gave no sign of life twice')),
+      onSilent: () => this.#end(failed('watchdog', 'the app missed its watchdog deadline')),
       onClosed: () => undefined
     })
   }
 
   async #observe(startedMs: number, channel: Channel | null): Promise<Outcome> {
     const { startTimeoutMs, intervalMs, windowMs, badForMs, pass } = this.#order
-    const at = this.#probed(startedMs)
-    let isTold = false
+    const target = this.#probeTarget(startedMs)
+    let isActivated = false
     for (;;) {
       const isReady = pass.level < 2 || channel?.word.ready === true
-      // Who waits for its turn accepts only then; in here the sockets are nobody else's.
-      if (isReady && !isTold) isTold = channel?.send(`OTA=takeover:${shadowLife}`) === true
-      if (isReady && (await this.#isWell(at))) break
+      // A level 2 app accepts only after `takeover`, which is safe on the jail's sockets.
+      if (isReady && !isActivated) isActivated = channel?.send(`OTA=takeover:${shadowIncarnation}`) === true
+      if (isReady && (await this.#probesPass(target))) break
       if (this.#early !== null) return this.#early
       if (this.#clock.steadyMs() - startedMs >= startTimeoutMs) {
-        return failed('start-timeout', `it was not ready after ${startTimeoutMs} ms`)
+        return failed('start-timeout', `the app was not ready after ${startTimeoutMs} ms`)
       }
-      await this.#pause(lookMs)
+      await this.#pause(pollMs)
     }
     this.#readyMs = Math.round(this.#clock.steadyMs() - startedMs)
-    this.#say({ tag: 'ready' })
+    this.#send({ tag: 'ready' })
     const end = this.#clock.steadyMs() + windowMs
-    let wellMs = this.#clock.steadyMs()
+    let healthyMs = this.#clock.steadyMs()
     while (this.#early === null && this.#clock.steadyMs() < end) {
       await this.#pause(Math.min(intervalMs, end - this.#clock.steadyMs()))
-      if (await this.#isWell(at)) wellMs = this.#clock.steadyMs()
-      else if (this.#clock.steadyMs() - wellMs >= badForMs) {
-        return failed('health', `its probes failed for ${badForMs} ms`)
+      if (await this.#probesPass(target)) healthyMs = this.#clock.steadyMs()
+      else if (this.#clock.steadyMs() - healthyMs >= badForMs) {
+        return failed('health', `health probes failed for ${badForMs} ms`)
       }
     }
-    return this.#early ?? (await this.#asked(at, channel))
+    return this.#early ?? (await this.#finalChecks(target, channel))
   }
 
-  /** At the end of the window: its own check, then the release's probe for the shadow. */
-  async #asked(at: Probed, channel: Channel | null): Promise<Outcome> {
+  /** Runs the app's self-check, then the release's shadow probe. */
+  async #finalChecks(target: Probed, channel: Channel | null): Promise<Outcome> {
     if (channel !== null) {
       this.#selfCheck = 'silent'
       channel.send('OTA=shadow-check')
       const until = this.#clock.steadyMs() + Math.min(selfCheckMs, this.#order.windowMs)
-      while (this.#isSilent() && this.#clock.steadyMs() < until) await this.#pause(lookMs)
+      while (this.#isSilent() && this.#clock.steadyMs() < until) await this.#pause(pollMs)
     }
     if (this.#early !== null) return this.#early
     const { shadowProbe } = this.#order
     if (shadowProbe !== null) {
-      const verdict = judgeHookExit(await this.#hook(shadowProbe, at))
-      if (verdict.tag === 'retry') return unable('its probe cannot answer now (exit 75)')
-      if (verdict.tag === 'failed') return failed('health', `its probe failed: ${verdict.text}`)
+      const verdict = judgeHookExit(await this.#hook(shadowProbe, target))
+      if (verdict.tag === 'retry') return unavailable('the shadow probe cannot answer now (exit 75)')
+      if (verdict.tag === 'failed') return failed('health', `the shadow probe failed: ${verdict.text}`)
     }
     return this.#early ?? passed
   }
 
-  /** A version that has to be killed at every upgrade is better not begun with. */
-  async #askToEnd(child: ChildProcess, channel: Channel | null): Promise<Outcome> {
+  /** Fails a version that would have to be killed at every upgrade. */
+  async #checkStop(child: ChildProcess, channel: Channel | null): Promise<Outcome> {
     const { signal, graceMs } = this.#order.stop
     const { pid } = child
-    // what it does from now on is what it was asked for
+    // From here on, an exit is expected.
     this.#early ??= passed
     if (this.#early !== passed || pid === undefined) return this.#early
     const isGone = new Promise<boolean>((resolve) => {
@@ -231,7 +231,7 @@ export class Inside {
     })
     channel?.send('OTA=drain')
     if (!signalGroup(pid, signal) || (await isGone)) return passed
-    return failed('stop-timeout', `it did not end in ${graceMs} ms when asked by ${signal}`)
+    return failed('stop-timeout', `the app did not exit within ${graceMs} ms of ${signal}`)
   }
 
   #isSilent(): boolean {
@@ -245,18 +245,18 @@ export class Inside {
   }
 
   #probeArgv(run: readonly string[]): readonly string[] {
-    return this.#dressed(run.map(filler(Object.keys(this.#ports), this.#ports)))
+    return this.#confine(run.map(filler(Object.keys(this.#ports), this.#ports)))
   }
 
-  async #isWell(at: Probed): Promise<boolean> {
+  async #probesPass(target: Probed): Promise<boolean> {
     const { intervalMs, probes } = this.#order
     const timeoutMs = answerMs(intervalMs)
     const refusedBefore = failedConnections()
     const failures = await Promise.all(
       probes.map(async (probe) => {
-        const dressed =
+        const confined =
           probe.tag === 'command' ? { ...probe, run: this.#probeArgv(probe.run) } : probe
-        return await probeFailure(this.#clock, dressed, at, timeoutMs)
+        return await probeFailure(this.#clock, confined, target, timeoutMs)
       })
     )
     // A command may connect any number of times, so all failures while it ran count as its own.
@@ -267,20 +267,20 @@ export class Inside {
     return this.#probe === null
   }
 
-  #probed(startedMs: number): Probed {
+  #probeTarget(startedMs: number): Probed {
     const { cwd, env, listen } = this.#order
     const addresses = listen.map(({ name, address, how }) => {
       const port = this.#ports[name]
-      const held = this.#bound.get(name) ?? address
-      return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : held]
+      const bound = this.#bound.get(name) ?? address
+      return [name, how === 'port' && port !== undefined ? `127.0.0.1:${port}` : bound]
     })
     const firstPort = this.#ports[listen[0]?.name ?? '']
     const probeEnv = firstPort === undefined ? env : { ...env, PORT: String(firstPort) }
     return { cwd, env: probeEnv, addresses: Object.fromEntries(addresses), startedMs }
   }
 
-  /** The app has no right that this process has, and cannot look into it. */
-  #dressed(words: readonly string[]): readonly string[] {
+  /** Drops this process's capabilities, so that the app cannot use or inspect them. */
+  #confine(command: readonly string[]): readonly string[] {
     const { nofile } = this.#order.limits
     const limits = ['prlimit', '--core=0', ...(nofile === null ? [] : [`--nofile=${nofile}`])]
     const drop =
@@ -288,19 +288,19 @@ export class Inside {
         ? ['unshare', '--user', '--map-user=65534', '--map-group=65534']
         : ['setpriv', '--inh-caps=-all', '--ambient-caps=-all']
     const last = drop[0] === 'unshare' ? ['setpriv'] : []
-    return [...drop, ...last, '--no-new-privs', ...limits, ...words]
+    return [...drop, ...last, '--no-new-privs', ...limits, ...command]
   }
 
   #measure(): () => void {
-    const look = (): void => {
+    const sample = (): void => {
       this.#meter.look()
-      const broken = overLimit(this.#meter.meters, this.#order.limits)
-      if (broken !== null) this.#end(failed('over-limit', broken))
+      const exceeded = overLimit(this.#meter.meters, this.#order.limits)
+      if (exceeded !== null) this.#end(failed('over-limit', exceeded))
     }
-    const timer = setInterval(look, meterMs)
+    const timer = setInterval(sample, meterMs)
     return () => {
       clearInterval(timer)
-      look()
+      sample()
     }
   }
 
@@ -309,7 +309,7 @@ export class Inside {
     this.#wake()
   }
 
-  /** Ends sooner when the shadow does. */
+  /** Sleeps, waking early if the shadow ends. */
   async #pause(ms: number): Promise<void> {
     if (this.#early !== null) return
     await new Promise<void>((resolve) => {
@@ -327,12 +327,11 @@ function isProgram(path: string): boolean {
     accessSync(path, constants.X_OK)
     return true
   } catch {
-    // absent, or not to be run: both are no program
     return false
   }
 }
 
-function parts(address: string): { readonly host: string; readonly port: number } {
+function splitAddress(address: string): { readonly host: string; readonly port: number } {
   const [, host = '', port = ''] = /^(.*):(\d+)$/.exec(address) ?? []
   return { host: host.replace(/^\[(.*)\]$/, '$1'), port: Number(port) }
 }

@@ -22,7 +22,7 @@ export interface JudgeBy {
   readonly shadow: Insistence
   readonly phoneHome: Insistence
   readonly expect: readonly string[]
-  /** What the version before tried in its own shadow. */
+  /** Destinations that the previous version used in its own shadow. */
   readonly before: readonly Destination[]
   /** Declared destinations that the operator struck; the baseline does not excuse them. */
   readonly struck?: readonly string[]
@@ -33,18 +33,18 @@ export interface JudgeBy {
 }
 
 /**
- * Both answers about one shadow. A write to the live state comes before what was tried over the
- * network, and that before how the app fared; what was not watched to its end is never passed.
+ * Derives the shadow and phone-home verdicts. A write to the live state outranks undeclared
+ * traffic, which outranks the app's own failure. An incomplete observation never passes.
  */
-export function judgeShadow(end: ShadowEnd, by: JudgeBy): Judged {
-  const network = judgeNetwork(end, by)
+export function judgeShadow(end: ShadowEnd, rules: JudgeBy): Judged {
+  const network = evaluateNetwork(end, rules)
   const isWritten = end.written.length > 0
   const hasFailed = isWritten || end.answer === 'fail'
-  const doubt = hasFailed ? whyInconclusive(end, by) : null
-  const fared = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
-  const shadow: Answer = by.shadow === 'off' ? 'off' : fared
+  const doubt = hasFailed ? whyInconclusive(end, rules) : null
+  const outcome = doubt === null ? (hasFailed ? 'fail' : end.answer) : 'unavailable'
+  const shadow: Answer = rules.shadow === 'off' ? 'off' : outcome
   const why = [
-    ...(isWritten ? [`it wrote to the live state: ${end.written.join(', ')}`] : []),
+    ...(isWritten ? [`the app wrote to the live state: ${end.written.join(', ')}`] : []),
     ...(end.why === '' ? [] : [end.why]),
     ...(doubt === null ? [] : [doubt]),
     ...(network.why === '' ? [] : [network.why])
@@ -83,25 +83,25 @@ function triedToConnect({ refused = 0, seen }: ShadowEnd): boolean {
   return seen?.destinations.some(({ proto }) => proto === 'tcp' || proto === 'udp') ?? false
 }
 
-function judgeNetwork(
+function evaluateNetwork(
   end: ShadowEnd,
-  by: JudgeBy
+  rules: JudgeBy
 ): { readonly answer: Answer; readonly why: string; readonly unexpected: readonly Destination[] } {
-  if (by.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
+  if (rules.phoneHome === 'off') return { answer: 'off', why: '', unexpected: [] }
   if (end.seen === null) {
     return { answer: 'unavailable', why: 'the network was not watched', unexpected: [] }
   }
-  const usual = by.baseline?.seen
-  const isStruck = expects(by.struck ?? [])
+  const usual = rules.baseline?.seen
+  const isStruck = expects(rules.struck ?? [])
   const known = usual?.destinations.filter((one) => !isStruck(one)) ?? []
-  const verdict = judgeSeen(end.seen, by.expect, [...by.before, ...known])
+  const verdict = judgeSeen(end.seen, rules.expect, [...rules.before, ...known])
   const isOnlyCounted = verdict.answer === 'fail' && verdict.unexpected.length === 0
   if (isOnlyCounted && usual?.how === 'count' && usual.packets > 0) {
     return { ...verdict, answer: 'unavailable' }
   }
-  // a program that ended too soon may have had no time to try anything
-  const isCut = verdict.answer === 'pass' && end.answer !== 'pass'
-  return isCut
+  // An app that exited early may not have reached its network code.
+  const isIncomplete = verdict.answer === 'pass' && end.answer !== 'pass'
+  return isIncomplete
     ? { ...verdict, answer: 'unavailable', why: 'the network check is incomplete' }
     : verdict
 }

@@ -3,12 +3,12 @@ import { canWatch } from '../netwatch/probe.ts'
 import type { RehearsalOptions } from './rehearsal.ts'
 
 /**
- * What a shadow needs of this machine, found out when it is asked for first. A jail that could not
- * be made is looked for again: what forbade it may have been set right meanwhile.
+ * Lazily detects and caches the jail and the egress monitoring mode. A failed jail lookup is
+ * retried, because its cause may have been fixed.
  */
 export function shadowMeans(path?: string): Pick<RehearsalOptions, 'jail' | 'watches'> {
   let jail: Promise<JailFound> | null = null
-  let how: ReturnType<RehearsalOptions['watches']> | null = null
+  let mode: ReturnType<RehearsalOptions['watches']> | null = null
   return {
     async jail() {
       jail ??= findJail({ kinds: ['unshare'], ...(path === undefined ? {} : { path }) })
@@ -17,11 +17,11 @@ export function shadowMeans(path?: string): Pick<RehearsalOptions, 'jail' | 'wat
       return found
     },
     async watches(found) {
-      how ??= canWatch(found, 'full').then(async (isFull) => {
+      mode ??= canWatch(found, 'full').then(async (isFull) => {
         if (isFull) return 'full'
         return (await canWatch(found, 'count')) ? 'count' : null
       })
-      return await how
+      return await mode
     }
   }
 }

@@ -14,8 +14,8 @@ interface Reading {
 }
 
 /**
- * Reads `/proc` of a jail, where nothing runs but its first processes (`except`) and the app.
- * Processes that begin and end between two looks count only for what their parents waited for.
+ * Samples the app's resource use from the jail's `/proc`, skipping the PIDs in `except`. A process
+ * that lives only between two samples counts only through its parent's CPU time.
  */
 export class Meter {
   readonly #except: ReadonlySet<number>
@@ -52,7 +52,7 @@ export class Meter {
   }
 }
 
-/** The first bound that was broken, in words; null: none. */
+/** Describes the first exceeded limit; null if there is none. */
 export function overLimit(meters: Meters, limits: Limits): string | null {
   const rows = [
     ['memory', meters.rssBytes, limits.memory],
@@ -60,50 +60,50 @@ export function overLimit(meters: Meters, limits: Limits): string | null {
     ['open files', meters.fds, limits.nofile],
     ['bytes written', meters.writtenBytes, limits.disk]
   ] as const
-  const broken = rows.find(([, have, most]) => most !== null && have > most)
-  if (broken === undefined) return null
-  const [what, have, most] = broken
-  return `${what}: ${have}, at most ${most}`
+  const exceeded = rows.find(([, used, max]) => max !== null && used > max)
+  if (exceeded === undefined) return null
+  const [name, used, max] = exceeded
+  return `${name}: ${used}, at most ${max}`
 }
 
 function total(readings: readonly Reading[]): Reading {
   const sum = { rssBytes: 0, cpuMs: 0, fds: 0, writtenBytes: 0 }
-  for (const one of readings) {
-    sum.rssBytes += one.rssBytes
-    sum.cpuMs += one.cpuMs
-    sum.fds += one.fds
-    sum.writtenBytes += one.writtenBytes
+  for (const reading of readings) {
+    sum.rssBytes += reading.rssBytes
+    sum.cpuMs += reading.cpuMs
+    sum.fds += reading.fds
+    sum.writtenBytes += reading.writtenBytes
   }
   return sum
 }
 
-/** Null for one that is gone. The key tells a process from another that gets its number. */
+/** Null if the process is gone. The key stays unique when a PID is reused. */
 function readProcess(pid: number): { readonly key: string; readonly reading: Reading } | null {
-  const stat = text(`/proc/${pid}/stat`)
+  const stat = readText(`/proc/${pid}/stat`)
   if (stat === null) return null
   const fields = stat.slice(stat.lastIndexOf(')') + 2).split(' ')
-  const at = (index: number): number => Number(fields[index] ?? 0)
-  const written = /^write_bytes: (\d+)$/m.exec(text(`/proc/${pid}/io`) ?? '')?.[1]
+  const field = (index: number): number => Number(fields[index] ?? 0)
+  const written = /^write_bytes: (\d+)$/m.exec(readText(`/proc/${pid}/io`) ?? '')?.[1]
   const reading = {
-    rssBytes: at(21) * pageBytes,
-    // its own time and that of the children it waited for
-    cpuMs: Math.round(((at(11) + at(12) + at(13) + at(14)) * 1_000) / ticks),
-    fds: count(`/proc/${pid}/fd`),
+    rssBytes: field(21) * pageBytes,
+    // Includes the time of reaped children.
+    cpuMs: Math.round(((field(11) + field(12) + field(13) + field(14)) * 1_000) / ticks),
+    fds: countEntries(`/proc/${pid}/fd`),
     writtenBytes: Number(written ?? 0)
   }
-  return { key: `${pid} ${at(19)}`, reading }
+  return { key: `${pid} ${field(19)}`, reading }
 }
 
-function text(path: string): string | null {
+function readText(path: string): string | null {
   try {
     return readFileSync(path, 'latin1')
   } catch {
-    // it ended meanwhile
+    // The process has exited.
     return null
   }
 }
 
-function count(path: string): number {
+function countEntries(path: string): number {
   try {
     return readdirSync(path).length
   } catch {

@@ -1,3 +1,4 @@
+/** Messages between the daemon and the observer process in a shadow's jail. */
 import type { Argv, Probe } from '../../records/ota-json/types.ts'
 import type { Destination } from '../netwatch/destination.ts'
 import type { Seen } from '../netwatch/verdict.ts'
@@ -5,9 +6,9 @@ import type { WatchOrder } from '../netwatch/watch.ts'
 import type { Passing, SpawnOrder } from '../launcher/config.ts'
 import type { Limits } from '../app/runspec.ts'
 
-/** What the first process of the jail is told: all it needs to run a new version beside the old. */
+/** Everything the observer needs to run a release. */
 export interface ShadowOrder {
-  /** Null: the network is not looked at. */
+  /** Null disables egress monitoring. */
   readonly watch: WatchOrder | null
   readonly release: string
   readonly gen: string
@@ -16,7 +17,7 @@ export interface ShadowOrder {
   readonly env: Readonly<Record<string, string>>
   readonly cwd: string
   readonly pass: Passing
-  /** `passed`: the app is given the socket; `port`: it is told one; `own`: it binds by itself. */
+  /** `passed`: the app gets the socket; `port`: it gets a port number; `own`: it binds itself. */
   readonly listen: readonly {
     readonly name: string
     readonly address: string
@@ -28,30 +29,29 @@ export interface ShadowOrder {
   readonly intervalMs: number
   readonly badForMs: number
   readonly windowMs: number
-  /** How it is asked to end when the window is over, and how long that may take. */
+  /** The stop signal and grace period after the window. */
   readonly stop: { readonly signal: SpawnOrder['signal']; readonly graceMs: number }
   readonly limits: Limits
 }
 
 const answerMsMax = 5_000
-/** The app's check of itself, and the release's own probe, take no longer. */
+/** Timeouts of the self-check and the shadow probe. */
 export const selfCheckMs = 10_000
 export const shadowProbeMs = 60_000
 
-/** How long a probe may take to answer that is asked each `intervalMs`. */
 export function answerMs(intervalMs: number): number {
   return Math.min(answerMsMax, Math.max(1_000, intervalMs))
 }
 
-/** The longest that a shadow may take by all its parts. */
-export function longestMs(order: ShadowOrder): number {
-  const { startTimeoutMs, windowMs, badForMs, intervalMs, pass, shadowProbe, stop } = order
-  const looks = intervalMs + badForMs + 2 * answerMs(intervalMs)
-  const asks = (pass.level < 2 ? 0 : selfCheckMs) + (shadowProbe === null ? 0 : shadowProbeMs)
-  return startTimeoutMs + windowMs + looks + asks + stop.graceMs
+/** The sum of all timeouts of a shadow. */
+export function longestMs(job: ShadowOrder): number {
+  const { startTimeoutMs, windowMs, badForMs, intervalMs, pass, shadowProbe, stop } = job
+  const probingMs = intervalMs + badForMs + 2 * answerMs(intervalMs)
+  const checksMs = (pass.level < 2 ? 0 : selfCheckMs) + (shadowProbe === null ? 0 : shadowProbeMs)
+  return startTimeoutMs + windowMs + probingMs + checksMs + stop.graceMs
 }
 
-/** Highest values seen, and sums, of all processes of the app together; bytes and milliseconds. */
+/** Peak and total resource use of all the app's processes. */
 export interface Meters {
   readonly rssBytes: number
   readonly cpuMs: number
@@ -62,22 +62,21 @@ export interface Meters {
 
 export const noMeters: Meters = { rssBytes: 0, cpuMs: 0, pids: 0, fds: 0, writtenBytes: 0 }
 
-/** Failures that the jail sees from inside, by their names in the journal. */
+/** The journal reasons that the observer can report. */
 export type InsideReason =
   'exit' | 'start-timeout' | 'stop-timeout' | 'health' | 'watchdog' | 'over-limit'
 
-/** How the new version fared; `unavailable` is no verdict about it. */
+/** `unavailable` says nothing about the release. */
 export interface InsideEnd {
   readonly answer: 'pass' | 'fail' | 'unavailable'
   readonly reason: InsideReason | null
-  /** In words, for an answer that is not `pass`. */
+  /** The explanation, unless the answer is `pass`. */
   readonly why: string
   readonly meters: Meters
-  /** Null: nobody looked, or nobody could. */
+  /** Null if the network was not monitored. */
   readonly seen: Seen | null
-  /** From its start until it was ready; null: it never was. */
+  /** Time from start to readiness; null if never ready. */
   readonly readyMs: number | null
-  /** What it answered when asked to check itself. */
   readonly selfCheck: 'ok' | 'bad' | 'silent'
   /** The answer to the last health probe, if that probe failed. */
   readonly probe?: string | null
@@ -89,9 +88,9 @@ export interface InsideEnd {
   readonly errno?: string | null
 }
 
-/** A line from the first process of the jail. */
+/** A message from the observer. */
 export type ShadowWord =
-  /** It has its order. What goes wrong before is the machine's fault, never the app's. */
+  /** The job was received. Earlier failures are the host's fault, not the app's. */
   | { readonly tag: 'up' }
   | { readonly tag: 'ready' }
   | { readonly tag: 'tried'; readonly destination: Destination }

@@ -17,78 +17,77 @@ import { ShadowRunner, type ShadowResult } from './runner.ts'
 import type { StateWork } from '../state/work.ts'
 import { stateFor, type Shown } from './state.ts'
 
-/** What is asked before a hand-over; `from` is what runs, null at a first install. */
+/** Commands that precede a hand-over. `from` is the running version, if any. */
 export type RehearsalCommand = Extract<
   Command,
   { tag: 'snapshot' | 'rehearse' | 'shadow' | 'end-shadow' }
 >
-type Asked<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag: T }>
+type CommandOf<T extends RehearsalCommand['tag']> = Extract<RehearsalCommand, { tag: T }>
 
 export interface RehearsalOptions {
   readonly home: Home
   readonly failures?: FailureRecorder
-  /** Migrates and checks a copy: the part of whoever knows about state. */
+  /** Migrates and checks a copy of the state. */
   readonly state: Pick<StateWork, 'rehearse'>
   /** Hashes an installed tree again; a reason if it is not what was signed. */
   readonly verify: (release: string) => Promise<Reason | null>
   /** The running app, for a copy of its state; null: it does not run. */
   readonly app: () => Freezer | null
-  /** What is told beside the answers: `shadow-ready`. */
+  /** Receives `shadow-ready`. */
   readonly onEvent: (event: Event) => void
   readonly jail: () => Promise<JailFound>
-  /** Whether all destinations can be named here, or only packets counted, or neither. */
+  /** The available egress monitoring mode, if any. */
   readonly watches: (jail: Jail) => Promise<'full' | 'count' | null>
-  /** How much longer a shadow may take than all its parts; left out: two minutes. */
+  /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
   readonly slackMs?: number
-  /** Of a state that is copied byte by byte. */
+  /** Size limit for a full copy of the state. */
   readonly copyMax?: number
 }
 
-interface Shadowing {
+interface RunningShadow {
   readonly op: number
   readonly ending: AbortController
   readonly ended: Promise<unknown>
 }
 
 /**
- * Performs what comes before a hand-over and touches nothing that is live: the copy of the state,
- * the rehearsal on it, and the shadow. All commands may be told again; `end-shadow` undoes them.
+ * Tests a release without touching anything live: copies the state, rehearses the migration and
+ * runs the shadow. Every command can be repeated, and `end-shadow` cleans up.
  */
 export class Rehearsal {
   readonly #clock: Clock
   readonly #disk: Disk
   readonly #log: Log
-  readonly #at: RehearsalOptions
-  #shown: (Shown & { readonly op: number }) | null = null
-  #shadowing: Shadowing | null = null
+  readonly #options: RehearsalOptions
+  #snapshotState: (Shown & { readonly op: number }) | null = null
+  #shadowing: RunningShadow | null = null
   readonly #queue = new SerialQueue()
 
   constructor(clock: Clock, disk: Disk, log: Log, options: RehearsalOptions) {
     this.#clock = clock
     this.#disk = disk
     this.#log = log
-    this.#at = options
+    this.#options = options
   }
 
   /**
-   * The answer, null where there is none: `end-shadow`, and a shadow that it cut short. May be
-   * called while another command is under way: copies are made one after the other, and a shadow
-   * goes on beside whatever else is done until it ends or is ended.
+   * Returns the result event; null for `end-shadow` and a cancelled shadow. Calls may overlap:
+   * copies are serialized, while a shadow runs outside the queue.
    */
   async perform(command: RehearsalCommand): Promise<Event | null> {
     if (command.tag === 'shadow') {
       await this.#queue.idle()
-      return await this.#answer(command)
+      return await this.#execute(command)
     }
-    return await this.#queue.run(async () => await this.#answer(command))
+    return await this.#queue.run(async () => await this.#execute(command))
   }
 
-  /** Ends the shadow of an op and drops its copies; null: of whichever is there. */
+  /** Stops an op's shadow and removes its copies; null means any op. */
   async end(op: number | null): Promise<void> {
     await this.#queue.run(async () => await this.#drop(op))
   }
 
-  async #answer(command: RehearsalCommand): Promise<Event | null> {
+  async #execute(command: RehearsalCommand): Promise<Event | null> {
     try {
       switch (command.tag) {
         case 'snapshot':
@@ -107,7 +106,7 @@ export class Rehearsal {
       const reason = reasonOf(error)
       if (reason === null || command.tag === 'end-shadow') throw error
       const message = error instanceof Error ? error.message : reason
-      this.#at.failures?.record({ release: command.release, source: 'shadow', message })
+      this.#options.failures?.record({ release: command.release, source: 'shadow', message })
       this.#log('rehearsal-failed', { op: command.op, what: command.tag, reason })
       return { tag: 'failed', op: command.op, reason }
     }
@@ -115,8 +114,8 @@ export class Rehearsal {
 
   async #drop(op: number | null): Promise<void> {
     await this.#stop(op)
-    if (op === null || this.#shown?.op === op) this.#shown = null
-    const { home } = this.#at
+    if (op === null || this.#snapshotState?.op === op) this.#snapshotState = null
+    const { home } = this.#options
     await this.#disk.remove(op === null ? join(home.path, 'snapshots') : home.snapshots(op))
   }
 
@@ -127,53 +126,53 @@ export class Rehearsal {
     await shadowing.ended
   }
 
-  async #snapshot({ op, release, from }: Asked<'snapshot'>): Promise<Event> {
-    if (this.#shown?.op === op) return { tag: 'snapped', op }
-    // whatever another op left is of no use to anybody
+  async #snapshot({ op, release, from }: CommandOf<'snapshot'>): Promise<Event> {
+    if (this.#snapshotState?.op === op) return { tag: 'snapped', op }
+    // Remove the leftovers of other ops.
     await this.#drop(null)
     const folder = await this.#folder(op)
-    const shown = await stateFor(
-      { clock: this.#clock, disk: this.#disk, home: this.#at.home, app: this.#at.app() },
-      { release, from, folder, maxBytes: this.#at.copyMax, jail: this.#at.jail }
+    const prepared = await stateFor(
+      { clock: this.#clock, disk: this.#disk, home: this.#options.home, app: this.#options.app() },
+      { release, from, folder, maxBytes: this.#options.copyMax, jail: this.#options.jail }
     )
-    if (shown.tag === 'unavailable') {
-      this.#log('snapshot-unavailable', { op, why: shown.why })
+    if (prepared.tag === 'unavailable') {
+      this.#log('snapshot-unavailable', { op, why: prepared.why })
       await this.#drop(op)
-      await this.#keepSkipped({ op, release }, shown.why)
+      await this.#saveSkipped({ op, release }, prepared.why)
       return { tag: 'unavailable', op, what: 'snapshot' }
     }
-    const { how, consistency, bytes, ms } = shown.facts
+    const { how, consistency, bytes, ms } = prepared.facts
     this.#log('snapshot', { op, how, consistency: consistency ?? 'none', bytes, ms })
-    this.#shown = { ...shown, op }
+    this.#snapshotState = { ...prepared, op }
     return { tag: 'snapped', op }
   }
 
-  async #rehearse({ op, release, from }: Asked<'rehearse'>): Promise<Event> {
-    const shown = this.#shownFor(op)
-    if (shown === null) return { tag: 'unavailable', op, what: 'rehearse' }
-    const { copy } = shown
-    // nothing is migrated where nothing may be copied
+  async #rehearse({ op, release, from }: CommandOf<'rehearse'>): Promise<Event> {
+    const prepared = this.#stateFor(op)
+    if (prepared === null) return { tag: 'unavailable', op, what: 'rehearse' }
+    const { copy } = prepared
+    // State that is not copied is not migrated.
     if (from === null || copy === null) return { tag: 'rehearsed', op }
-    const event = await this.#at.state.rehearse(op, release, from, copy)
-    const made = this.#at.home.rehearsed(op)
+    const event = await this.#options.state.rehearse(op, release, from, copy)
+    const made = this.#options.home.rehearsed(op)
     if ((await this.#disk.stat(made))?.type === 'folder') {
-      this.#shown = { ...shown, state: { tag: 'folder', path: made } }
+      this.#snapshotState = { ...prepared, state: { tag: 'folder', path: made } }
     }
     return event
   }
 
-  async #shadow(command: Asked<'shadow'>): Promise<Event | null> {
+  async #shadow(command: CommandOf<'shadow'>): Promise<Event | null> {
     const { op, shadow, phoneHome } = command
-    // without a shadow nobody is watched; only who insists on it gets one for that alone
+    // With the shadow off, it runs only if the phone-home check is required.
     if (shadow === 'off' && phoneHome !== 'require') {
-      const look = phoneHome === 'off' ? 'off' : 'unavailable'
-      return { tag: 'shadowed', op, shadow: 'off', phoneHome: look }
+      const network = phoneHome === 'off' ? 'off' : 'unavailable'
+      return { tag: 'shadowed', op, shadow: 'off', phoneHome: network }
     }
-    // told again, it begins anew
+    // A repeated command starts over.
     await this.#stop(null)
-    const ending = new AbortController()
-    const done = this.#look(command, ending.signal)
-    this.#shadowing = { op, ending, ended: done.catch(() => undefined) }
+    const controller = new AbortController()
+    const done = this.#runShadow(command, controller.signal)
+    this.#shadowing = { op, ending: controller, ended: done.catch(() => undefined) }
     try {
       return await done
     } finally {
@@ -181,62 +180,62 @@ export class Rehearsal {
     }
   }
 
-  async #look(command: Asked<'shadow'>, signal: AbortSignal): Promise<Event | null> {
+  async #runShadow(command: CommandOf<'shadow'>, signal: AbortSignal): Promise<Event | null> {
     const { op, release } = command
-    const broken = await this.#at.verify(release)
+    const broken = await this.#options.verify(release)
     if (broken !== null) return { tag: 'failed', op, reason: broken }
-    const deps = { ...this.#at, clock: this.#clock, disk: this.#disk, log: this.#log }
-    const shown = this.#shownFor(op)
-    const result = await new ShadowRunner(deps, command, signal).evaluate(shown)
+    const deps = { ...this.#options, clock: this.#clock, disk: this.#disk, log: this.#log }
+    const prepared = this.#stateFor(op)
+    const result = await new ShadowRunner(deps, command, signal).evaluate(prepared)
     if (signal.aborted) return null
-    await this.#keep(command, result)
-    return answerOf(op, result.judged, result.end.readyMs)
+    await this.#saveReport(command, result)
+    return resultEvent(op, result.judged, result.end.readyMs)
   }
 
   /** Records why no shadow ran. A full disk is a likely cause, so the write may fail too. */
-  async #keepSkipped(about: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
+  async #saveSkipped(about: Pick<ShadowReport, 'op' | 'release'>, why: string): Promise<void> {
     try {
-      const spec = await readRunSpec(this.#disk, this.#at.home.runSpec(about.release))
+      const spec = await readRunSpec(this.#disk, this.#options.home.runSpec(about.release))
       const end = skippedShadow(why)
-      const judged = judgeShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
-      await this.#keep(about, { end, judged, shown: null })
+      const verdict = judgeShadow(end, { ...spec, shadow: spec.shadow.policy, before: [] })
+      await this.#saveReport(about, { end, judged: verdict, shown: null })
     } catch (error) {
       if (reasonOf(error) === null) throw error
     }
   }
 
-  /** Null: this process made none; after a restart the rehearsal begins anew. */
-  #shownFor(op: number): (Shown & { readonly op: number }) | null {
-    return this.#shown?.op === op ? this.#shown : null
+  /** Null after a daemon restart, when the rehearsal starts over. */
+  #stateFor(op: number): (Shown & { readonly op: number }) | null {
+    return this.#snapshotState?.op === op ? this.#snapshotState : null
   }
 
-  async #keep(
+  async #saveReport(
     { op, release }: Pick<ShadowReport, 'op' | 'release'>,
-    { end, judged, shown }: ShadowResult
+    { end, judged: verdict, shown: prepared }: ShadowResult
   ): Promise<void> {
     const { meters, readyMs, selfCheck, written, seen, output } = end
     const facts = { meters, readyMs, selfCheck, written, seen, output, probe: end.probe ?? null }
-    const at = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
-    const report: ShadowReport = { ...at, ...judged, ...facts, state: shown?.facts ?? null }
+    const header = { v: 1, release, op, atMs: this.#clock.wallMs() } as const
+    const report: ShadowReport = { ...header, ...verdict, ...facts, state: prepared?.facts ?? null }
     if (written.length > 0) this.#log('shadow-write', { op, release, paths: written.join(' ') })
-    const { shadow, phoneHome, inconclusive, why } = judged
+    const { shadow, phoneHome, inconclusive, why } = verdict
     this.#log('shadowed', { op, release, shadow, phoneHome, inconclusive, why: why.join('; ') })
-    if (judged.reason !== null) {
-      this.#at.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
+    if (verdict.reason !== null) {
+      this.#options.failures?.record({ ...end, release, source: 'shadow', message: why.join('; ') })
     }
-    const home = this.#at.home.path
+    const home = this.#options.home.path
     await keepShadowReport(this.#disk, home, report)
     await dropShadowReports(this.#disk, home, await this.#disk.list(join(home, 'versions')))
   }
 
   async #folder(op: number): Promise<string> {
-    const folder = this.#at.home.snapshots(op)
+    const folder = this.#options.home.snapshots(op)
     await this.#disk.makeFolder(folder, 0o700)
     return folder
   }
 }
 
-function answerOf(
+function resultEvent(
   op: number,
   { shadow, phoneHome, reason }: Judged,
   readyMs: number | null
@@ -246,7 +245,7 @@ function answerOf(
   return { tag: 'shadowed', op, ...answers, ...(readyMs !== null && { readyMs }) }
 }
 
-/** A failure without a reason is none of the release: nobody can say what it would be for. */
+/** A failure without a reason cannot be blamed on the release. */
 function passable(answer: Answer): Exclude<Answer, 'fail'> {
   return answer === 'fail' ? 'unavailable' : answer
 }

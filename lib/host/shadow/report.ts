@@ -1,3 +1,4 @@
+/** Stores, reads and formats shadow reports. */
 import { basename, join } from 'node:path'
 import * as v from 'valibot'
 import { fromText, toText } from '../../base/bytes.ts'
@@ -6,7 +7,7 @@ import { MIB } from '../../base/units.ts'
 import { showDestination } from '../netwatch/destination.ts'
 import { reportSchema } from './report-schema.ts'
 
-/** What a shadow found out about a release; kept until that version is removed. */
+/** The result of a release's shadow, kept until that version is removed. */
 export type ShadowReport = Readonly<v.InferOutput<typeof reportSchema>>
 /** `off`: not wanted; `unavailable`: skipped or inconclusive. Neither is a pass. */
 export type Answer = ShadowReport['shadow']
@@ -20,7 +21,7 @@ function fileOf(home: string, release: string): string {
   return join(home, 'daemon', 'shadow', `${release}.json`)
 }
 
-/** Keeps a report; the one of an earlier shadow of the release goes. */
+/** Replaces the release's previous report. */
 export async function keepShadowReport(
   disk: Disk,
   home: string,
@@ -65,7 +66,7 @@ export async function dropShadowReports(
   }
 }
 
-/** A report is a cache: one of another version of this program, or torn, is none. */
+/** Reports are only a cache, so an invalid one counts as missing. */
 function decode(text: string): ShadowReport | null {
   try {
     const parsed = v.safeParse(reportSchema, JSON.parse(text))
@@ -86,7 +87,7 @@ export function shadowOutcome(answer: string, inconclusive: boolean): string {
   return inconclusive ? 'inconclusive' : 'skipped'
 }
 
-/** A report as lines for people, the most important first. */
+/** Formats a report as lines, the most important first. */
 export function showShadowReport(report: ShadowReport): readonly string[] {
   const { shadow, phoneHome, why, state, meters, readyMs, seen, unexpected } = report
   const { rssBytes, cpuMs, pids, fds, writtenBytes } = meters
@@ -102,6 +103,6 @@ export function showShadowReport(report: ShadowReport): readonly string[] {
     lines.push(`ready after ${readyMs} ms; ${used}, ${mib(writtenBytes)} written`)
   if (seen?.how === 'count') lines.push(`network: ${seen.packets} packets, not named (count only)`)
   else if (seen !== null) lines.push(`network: ${seen.destinations.length} destinations tried`)
-  lines.push(...unexpected.map((one) => `undeclared: ${showDestination(one)}`))
+  lines.push(...unexpected.map((destination) => `undeclared: ${showDestination(destination)}`))
   return lines
 }

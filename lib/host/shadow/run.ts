@@ -7,11 +7,11 @@ import { changedPaths, printsOf, type Prints } from './bait.ts'
 import { longestMs, noMeters, type InsideEnd, type ShadowWord } from './order.ts'
 import { stageShadow, type Staging } from './stage.ts'
 
-/** How a shadow ended, and what it did outside of what it was given. */
+/** The observer's result, plus what the daemon saw from outside the jail. */
 export interface ShadowEnd extends InsideEnd {
   /** Paths of the live state that it tried to write. */
   readonly written: readonly string[]
-  /** The last of what it printed. */
+  /** The end of the app's output. */
   readonly output: string
 }
 
@@ -19,17 +19,16 @@ export interface RunOptions {
   readonly log: Log
   readonly signal: AbortSignal
   readonly onReady: () => void
-  /** Beside what all its parts may take together; left out: two minutes. */
+  /** Time allowed beyond the shadow's own timeouts; two minutes by default. */
   readonly slackMs?: number | undefined
 }
 
 /** For a busy machine. */
-const usualSlackMs = 120_000
+const defaultSlackMs = 120_000
 
 /**
- * Runs a new version in a jail beside the old one until its window is over. What the machine cannot
- * do is `unavailable`. An aborted `signal` ends it and everything in it; the end is then
- * `unavailable` as well. One that keeps its watcher from ending it in time has failed.
+ * Runs a release in a jail until its window ends. Host limitations and an aborted `signal` give
+ * `unavailable`. An app that keeps the observer from finishing in time fails.
  */
 export async function runShadow(
   jail: Jail,
@@ -37,32 +36,32 @@ export async function runShadow(
   options: RunOptions
 ): Promise<ShadowEnd> {
   const { job, order } = await stageShadow(staging, jail.system)
-  const { bait } = staging
+  const { bait: decoy } = staging
   let [isUp, before, end]: [boolean, Prints, InsideEnd | null] = [false, new Map(), null]
-  const hear = (word: ShadowWord): void => {
-    if (word.tag === 'up') isUp = true
-    else if (word.tag === 'ready') options.onReady()
-    else if (word.tag === 'end') end ??= word.end
-    else options.log('shadow-tried', { destination: showDestination(word.destination) })
+  const onMessage = (message: ShadowWord): void => {
+    if (message.tag === 'up') isUp = true
+    else if (message.tag === 'ready') options.onReady()
+    else if (message.tag === 'end') end ??= message.end
+    else options.log('shadow-tried', { destination: showDestination(message.destination) })
   }
   const begin = async (send: (line: string) => void): Promise<void> => {
-    // the folder has its owner now, and the app does not run yet
-    if (bait !== null) before = await printsOf(bait.path)
+    // Fingerprint after the chown and before the app starts.
+    if (decoy !== null) before = await printsOf(decoy.path)
     send(JSON.stringify(order))
   }
-  const late = AbortSignal.timeout(longestMs(order) + (options.slackMs ?? usualSlackMs))
+  const timeout = AbortSignal.timeout(longestMs(order) + (options.slackMs ?? defaultSlackMs))
   try {
-    const stay = await stayInJail(
+    const session = await stayInJail(
       jail,
-      { ...job, signal: AbortSignal.any([options.signal, late]) },
+      { ...job, signal: AbortSignal.any([options.signal, timeout]) },
       {
         onBegin: (send) => void begin(send).catch(() => undefined),
-        onLine: (line) => read(line, hear)
+        onLine: (line) => read(line, onMessage)
       }
     )
-    const inside = end ?? withoutWord(isUp && !options.signal.aborted, stay.output)
-    const after = bait === null || before.size === 0 ? before : await printsOf(bait.path)
-    return { ...inside, written: changedPaths(before, after), output: stay.output }
+    const result = end ?? missingResult(isUp && !options.signal.aborted, session.output)
+    const after = decoy === null || before.size === 0 ? before : await printsOf(decoy.path)
+    return { ...result, written: changedPaths(before, after), output: session.output }
   } catch (error) {
     if (options.signal.aborted) return skippedShadow('the shadow was cancelled')
     if (!isOtaError(error)) throw error
@@ -72,24 +71,24 @@ export async function runShadow(
 
 /** The result of a shadow that did not run. */
 export function skippedShadow(why: string): ShadowEnd {
-  return { ...unable(why), written: [], output: '' }
+  return { ...unavailable(why), written: [], output: '' }
 }
 
-function read(line: string, hear: (word: ShadowWord) => void): void {
-  // the first process of the jail is ours; what follows its end is not read
-  hear(JSON.parse(line) as ShadowWord)
+function read(line: string, onMessage: (message: ShadowWord) => void): void {
+  // The line comes from our own observer process.
+  onMessage(JSON.parse(line) as ShadowWord)
 }
 
-/** No proof that it was the machine is none (R5): a program that ends its jail has failed. */
-function withoutWord(isUp: boolean, output: string): InsideEnd {
+/** If a started jail exits without a result, blame the release, not the host. */
+function missingResult(isUp: boolean, output: string): InsideEnd {
   const lines = output.trim().split('\n')
   // Node ends its report of an error with its own version.
   const last = lines.find((line) => /\berror\b/i.test(line)) ?? lines.at(-1) ?? ''
-  if (!isUp) return unable(`the first process of the jail did not begin: ${last.slice(0, 200)}`)
-  return { ...unable('the jail ended before its time'), answer: 'fail', reason: 'exit' }
+  if (!isUp) return unavailable(`the first process of the jail did not start: ${last.slice(0, 200)}`)
+  return { ...unavailable('the jail exited prematurely'), answer: 'fail', reason: 'exit' }
 }
 
-function unable(why: string): InsideEnd {
+function unavailable(why: string): InsideEnd {
   const facts = { meters: noMeters, seen: null, readyMs: null, selfCheck: 'silent' } as const
   return { answer: 'unavailable', reason: null, why, ...facts }
 }

@@ -47,15 +47,15 @@ export class ShadowRunner {
     const { network } = await readOtaJson(disk, home.tree(release))
     const before = from === null ? null : await readShadowReport(disk, home.path, from.release)
     const startMs = clock.steadyMs()
-    let shown = snapshot
+    let prepared = snapshot
     let end = (await lacksMemory(before?.meters.rssBytes ?? 0))
-      ? skippedShadow('there is not 1.5 times the memory free that the version before used')
-      : await this.#run(spec, shown, 'candidate')
-    if (end.answer === 'fail' && end.written.length === 0 && shown?.state.tag === 'live') {
+      ? skippedShadow('free memory is below 1.5 times what the previous version used')
+      : await this.#run(spec, prepared, 'candidate')
+    if (end.answer === 'fail' && end.written.length === 0 && prepared?.state.tag === 'live') {
       const copy = await this.#freshState(release, true)
       // An app cannot be tested on a copy that lacks its corestore.
       if (copy?.facts.excluded.length === 0) {
-        shown = copy
+        prepared = copy
         end = await this.#run(spec, copy, 'candidate')
       }
     }
@@ -63,15 +63,15 @@ export class ShadowRunner {
       shadow,
       phoneHome,
       expect: spec.expect,
-      struck: network.expect.filter((one) => !spec.expect.includes(one)),
+      struck: network.expect.filter((destination) => !spec.expect.includes(destination)),
       before: before?.seen?.destinations ?? [],
-      readOnly: shown?.state.tag === 'live'
+      readOnly: prepared?.state.tag === 'live'
     }
-    const judged = judgeShadow(end, rules)
-    if (judged.reason === null || from === null) return { end, judged, shown }
+    const verdict = judgeShadow(end, rules)
+    if (verdict.reason === null || from === null) return { end, judged: verdict, shown: prepared }
     const windowMs = Math.min(spec.shadow.windowMs, Math.ceil(2 * (clock.steadyMs() - startMs)))
     const baseline = await this.#baseline(from.release, windowMs, !rules.readOnly)
-    return { end, judged: judgeShadow(end, { ...rules, baseline }), shown }
+    return { end, judged: judgeShadow(end, { ...rules, baseline }), shown: prepared }
   }
 
   /** Observes the running version on state of its own; the window must cover the candidate's run. */
@@ -96,31 +96,31 @@ export class ShadowRunner {
     const folder = home.snapshots(op)
     await disk.remove(folder)
     await disk.makeFolder(folder, 0o700)
-    const shown = await stateFor(
+    const prepared = await stateFor(
       { clock, disk, home, app: app() },
       { release, from, folder, maxBytes, jail, writable }
     )
-    return shown.tag === 'shown' ? shown : null
+    return prepared.tag === 'shown' ? prepared : null
   }
 
   async #run(
     spec: RunSpec,
-    shown: Shown | null,
+    prepared: Shown | null,
     role: 'candidate' | 'baseline'
   ): Promise<ShadowEnd> {
     const { disk, home, log, jail, watches, slackMs, onEvent } = this.#deps
     const { op, from, phoneHome } = this.#command
-    if (shown === null) return skippedShadow('there is no copy of the state')
+    if (prepared === null) return skippedShadow('there is no copy of the state')
     const found = await jail()
     if (found.tag === 'none') return skippedShadow(`there is no jail: ${found.why}`)
     const folder = home.snapshots(op)
     await disk.makeFolder(folder, 0o700)
     const gen = from?.gen ?? `${spec.schema}-0`
     const places = home.places(spec.release, gen)
-    const bait = from === null ? null : { path: join(folder, 'bait'), at: places.state }
-    if (bait !== null) {
-      await disk.remove(bait.path)
-      await layBait(places.state, bait.path)
+    const decoy = from === null ? null : { path: join(folder, 'bait'), at: places.state }
+    if (decoy !== null) {
+      await disk.remove(decoy.path)
+      await layBait(places.state, decoy.path)
     }
     const staging = {
       spec,
@@ -128,8 +128,8 @@ export class ShadowRunner {
       tree: places.tree,
       config: await this.#config(places.config, folder, found.jail.path),
       params: spec.params ? places.params : null,
-      state: shown.state,
-      bait,
+      state: prepared.state,
+      bait: decoy,
       scratch: join(folder, 'stage'),
       watch: phoneHome === 'off' ? null : await watches(found.jail)
     }

@@ -4,18 +4,18 @@ import { Inside } from './inside.ts'
 import type { ShadowOrder, ShadowWord } from './order.ts'
 
 /**
- * First program in the jail of a shadow. One line on descriptor 4 is its order; it answers there,
- * the last word is how the shadow ended. Everything in the jail ends with it.
+ * Entry point of a shadow's jail. Reads its job from descriptor 4 and reports there, ending with
+ * the result. Everything in the jail exits with it.
  */
 const channel = new Socket({ fd: 4 })
-const say = (word: ShadowWord): void => void channel.write(`${JSON.stringify(word)}\n`)
+const send = (message: ShadowWord): void => void channel.write(`${JSON.stringify(message)}\n`)
 
 channel.on('error', () => process.exit(1))
 createInterface({ input: channel }).once('line', (line) => {
-  // written by the process that made this jail
-  const order = JSON.parse(line) as ShadowOrder
-  say({ tag: 'up' })
-  void new Inside(order, say).run().then((end) => {
+  // Written by the daemon that created this jail.
+  const job = JSON.parse(line) as ShadowOrder
+  send({ tag: 'up' })
+  void new Inside(job, send).run().then((end) => {
     channel.end(`${JSON.stringify({ tag: 'end', end } satisfies ShadowWord)}\n`, () => {
       process.exit(0)
     })

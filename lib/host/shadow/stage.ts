@@ -1,3 +1,4 @@
+/** Builds the mounts, environment and observer job for a shadow's jail. */
 import * as fs from 'node:fs/promises'
 import { dirname, join } from 'node:path'
 import { environment, filler } from '../app/environment.ts'
@@ -12,8 +13,8 @@ import type { Decoy, WatchOrder } from '../netwatch/watch.ts'
 import type { Probe } from '../../records/ota-json/types.ts'
 import type { ShadowOrder } from './order.ts'
 
-/** Where a release and its state stand in the jail: the same on every machine. */
-const inside = {
+/** Paths inside the jail, the same on every host. */
+const jailPaths = {
   tree: '/app/tree',
   state: '/app/state',
   config: '/app/config',
@@ -23,13 +24,13 @@ const inside = {
 const tmpBytes = 1 << 28
 
 /** A busy machine may bring a signal late. */
-const lateMs = 5_000
+const signalSlackMs = 5_000
 
-/** The state that a shadow is shown. */
+/** How the state is mounted. */
 export type ShownState =
   | { readonly tag: 'folder'; readonly path: string }
   | { readonly tag: 'layer'; readonly layer: Omit<Overlay, 'at'> }
-  /** The live one itself, which nobody in the jail can write. */
+  /** The live state, read-only. */
   | { readonly tag: 'live'; readonly path: string; readonly owner: Owner }
 
 interface Owner {
@@ -45,11 +46,11 @@ export interface Staging {
   /** The file with its parameters; null: it takes none. */
   readonly params: string | null
   readonly state: ShownState
-  /** Where the live state would be, and what stands there instead. */
+  /** The decoy folder, and the live state path to mount it at. */
   readonly bait: { readonly path: string; readonly at: string } | null
-  /** A folder that is there for this one shadow. */
+  /** A temporary folder for this shadow. */
   readonly scratch: string
-  /** Null: nobody looks at the network. */
+  /** Null disables egress monitoring. */
   readonly watch: WatchOrder['how'] | null
 }
 
@@ -58,9 +59,9 @@ export interface Staged {
   readonly order: ShadowOrder
 }
 
-/** Makes what a shadow needs in `scratch`, and says how its jail is built and what runs in it. */
+/** Creates the needed files in `scratch` and describes the jail. */
 export async function stageShadow(staging: Staging, system: SystemPlaces): Promise<Staged> {
-  const { scratch, state, bait, config, params, watch } = staging
+  const { scratch, state, bait: decoy, config, params, watch } = staging
   await fs.mkdir(scratch, { recursive: true, mode: 0o700 })
   const node = await ownNode()
   const decoys = watch === null ? [] : await decoysFor(staging, system)
@@ -68,14 +69,14 @@ export async function stageShadow(staging: Staging, system: SystemPlaces): Promi
   await fs.mkdir(sockets, { recursive: true, mode: 0o700 })
   const folders = [
     { path: sockets, at: `${ourFolder}/sockets` },
-    ...(state.tag === 'folder' ? [{ path: state.path, at: inside.state }] : []),
-    ...(bait === null ? [] : [bait])
+    ...(state.tag === 'folder' ? [{ path: state.path, at: jailPaths.state }] : []),
+    ...(decoy === null ? [] : [decoy])
   ]
-  const shown = [
-    { path: staging.tree, at: inside.tree },
-    ...(config === null ? [] : [{ path: config, at: inside.config }]),
-    ...(params === null ? [] : [{ path: params, at: inside.params }]),
-    ...(state.tag === 'live' ? [{ path: state.path, at: inside.state }] : [])
+  const mounted = [
+    { path: staging.tree, at: jailPaths.tree },
+    ...(config === null ? [] : [{ path: config, at: jailPaths.config }]),
+    ...(params === null ? [] : [{ path: params, at: jailPaths.params }]),
+    ...(state.tag === 'live' ? [{ path: state.path, at: jailPaths.state }] : [])
   ]
   const job = {
     argv: ['node', pathInJail(new URL('./shim.js', import.meta.url))],
@@ -84,29 +85,29 @@ export async function stageShadow(staging: Staging, system: SystemPlaces): Promi
       ...node.places,
       ...(await ownPlaces(scratch)),
       ...(await systemFiles(scratch)),
-      ...shown
+      ...mounted
     ],
     writable: folders,
     env: new Map([['PATH', node.path]]),
     tmpBytes,
     links: [
       ...linksFor(decoys),
-      ...(bait === null ? [] : [{ path: bait.at, at: join(dirname(bait.at), 'live') }])
+      ...(decoy === null ? [] : [{ path: decoy.at, at: join(dirname(decoy.at), 'live') }])
     ],
-    overlays: state.tag === 'layer' ? [{ ...state.layer, at: inside.state }] : [],
+    overlays: state.tag === 'layer' ? [{ ...state.layer, at: jailPaths.state }] : [],
     network: watch === 'full' ? ('everything' as const) : ('loopback' as const),
     ...(state.tag === 'live' ? { user: state.owner } : {})
   }
-  return { job, order: orderOf(staging, node.path, decoys) }
+  return { job, order: observerJob(staging, node.path, decoys) }
 }
 
-function orderOf(
+function observerJob(
   { spec, gen, state, watch }: Staging,
   path: string,
   decoys: readonly Decoy[]
 ): ShadowOrder {
-  const fill = filler(inside)
-  const env = environment(inside, spec)
+  const fill = filler(jailPaths)
+  const env = environment(jailPaths, spec)
   const extra = Object.entries(spec.env).map(([key, value]) => [key, fill(value)] as const)
   const readOnly: Readonly<Record<string, string>> =
     state.tag === 'live' ? { OTA_STATE_RO: '1' } : {}
@@ -121,7 +122,7 @@ function orderOf(
     gen,
     argv: spec.argv.map(fill),
     env: { ...env, PATH: path, ...Object.fromEntries(extra), ...readOnly, OTA_MODE: 'shadow' },
-    cwd: inside.tree,
+    cwd: jailPaths.tree,
     pass: { level: spec.level, mode: 'live', sockets, watchdogMs: spec.watchdogMs },
     listen,
     probes: spec.probes.map((probe) => filledProbe(probe, fill)),
@@ -130,7 +131,7 @@ function orderOf(
     intervalMs: spec.intervalMs,
     badForMs: spec.badForMs,
     windowMs: spec.shadow.windowMs,
-    stop: { signal: spec.signal, graceMs: spec.stopTimeoutMs + spec.lingerMs + lateMs },
+    stop: { signal: spec.signal, graceMs: spec.stopTimeoutMs + spec.lingerMs + signalSlackMs },
     limits: spec.limits
   }
 }
@@ -145,12 +146,12 @@ function onLoopback(address: string): string {
   return address.startsWith('[::1]') ? `::1:${port}` : `127.0.0.1:${port}`
 }
 
-/** Files that programs ask: nothing of this machine, and a resolver that writes down. */
+/** Name service files that reveal nothing of the host and point to the recording resolver. */
 async function systemFiles(scratch: string): Promise<readonly Place[]> {
   const texts = {
     'resolv.conf': `nameserver ${resolverAddress}\noptions timeout:1 attempts:2\n`,
     hosts: '127.0.0.1 localhost\n::1 localhost\n',
-    // nothing but files and that resolver: other ways would be sockets that libc asks by itself
+    // Other sources would make libc connect to sockets on its own.
     'nsswitch.conf': 'passwd: files\ngroup: files\nshadow: files\nhosts: files dns\n'
   }
   for (const [name, text] of Object.entries(texts)) {
@@ -168,11 +169,11 @@ function linksFor(decoys: readonly Decoy[]): readonly Place[] {
   return isUsed ? links : [...links, { path: '/run', at: '/var/run' }]
 }
 
-/** Decoys for the sockets that listen on this machine, but where the jail shows something else. */
-async function decoysFor({ bait }: Staging, system: SystemPlaces): Promise<readonly Decoy[]> {
+/** Decoys for the host's listening sockets, except at paths that the jail already uses. */
+async function decoysFor({ bait: decoy }: Staging, system: SystemPlaces): Promise<readonly Decoy[]> {
   const table = await fs.readFile('/proc/net/unix', 'latin1').catch(() => '')
   const taken = [...system.readOnly, ...system.links].map(({ at }) => at)
-  const shown = [
+  const mounted = [
     ...taken,
     ourFolder,
     '/app',
@@ -180,10 +181,10 @@ async function decoysFor({ bait }: Staging, system: SystemPlaces): Promise<reado
     '/proc',
     '/dev',
     '/node',
-    bait?.at ?? ourFolder
+    decoy?.at ?? ourFolder
   ]
   const isFree = (path: string): boolean =>
-    !shown.some((one) => path === one || path.startsWith(`${one}/`) || one.startsWith(`${path}/`))
+    !mounted.some((one) => path === one || path.startsWith(`${one}/`) || one.startsWith(`${path}/`))
   return listeningSockets(table)
     .filter(({ kind, name }) => kind === 'abstract' || isFree(name))
     .slice(0, socketsMax)

@@ -18,10 +18,10 @@ import { judgeHookExit } from '../state/exits.ts'
 import type { StateShown } from './report.ts'
 import type { ShownState } from './stage.ts'
 
-/** The state that a shadow gets, and the folder that a migration is rehearsed on. */
+/** The state prepared for a shadow and a migration rehearsal. */
 export interface Shown {
   readonly state: ShownState
-  /** Null: nothing of it may be migrated by us. */
+  /** The folder to rehearse on; null if the state is not migrated. */
   readonly copy: string | null
   readonly facts: StateShown
 }
@@ -37,7 +37,7 @@ export interface StateTools {
 export interface StateAsked {
   readonly release: string
   readonly from: Pair | null
-  /** A folder of this op alone. */
+  /** The op's private folder. */
   readonly folder: string
   /** Copy append-only state too, instead of mounting it read-only. */
   readonly writable?: boolean
@@ -47,37 +47,37 @@ export interface StateAsked {
 
 const hookMs = 600_000
 
-/** Makes it as the class of the state asks for; in words why it cannot be had here. */
+/** Prepares the state according to its class, or explains why that is impossible. */
 export async function stateFor(
-  tools: StateTools,
-  asked: StateAsked
+  deps: StateTools,
+  request: StateAsked
 ): Promise<
   ({ readonly tag: 'shown' } & Shown) | { readonly tag: 'unavailable'; readonly why: string }
 > {
-  const { disk, home } = tools
-  const { from, release } = asked
+  const { disk, home } = deps
+  const { from, release } = request
   const after = await readOtaJson(disk, home.tree(release))
-  if (from === null || after.state.class === 'none') return await empty(asked.folder)
+  if (from === null || after.state.class === 'none') return await emptyState(request.folder)
   const live = home.places(from.release, from.gen).state
-  if (after.state.class === 'append-only' && asked.writable !== true) return await itself(live)
+  if (after.state.class === 'append-only' && request.writable !== true) return await mountLive(live)
   const before = await readOtaJson(disk, home.tree(from.release))
-  const found = await take(tools, asked, { live, before })
+  const found = await snapshot(deps, request, { live, before })
   if (found.tag === 'unavailable') return found
   const { copy, consistency, ms } = found
   const { how, bytes, excluded, path, layer } = copy
   const facts = { how, consistency, bytes, ms, excluded }
   if (layer !== null) {
     const state = { tag: 'layer', layer: { lower: path, ...layer } } as const
-    // what is migrated or counted only reads it
+    // Migrations and checks only read this folder.
     return { tag: 'shown', state, copy: path, facts }
   }
-  // in the jail it belongs to the user of the jail, whoever the app runs as
+  // The jail user must own the copy, whatever the app user is.
   if (process.getuid?.() === 0) await giveOver(path, systemPath)
   return { tag: 'shown', state: { tag: 'folder', path }, copy: path, facts }
 }
 
-/** A store that was replicated is never copied: it is read where it lies. */
-async function itself(
+/** A replicated store is mounted read-only, because a copy could fork it. */
+async function mountLive(
   live: string
 ): Promise<
   ({ readonly tag: 'shown' } & Shown) | { readonly tag: 'unavailable'; readonly why: string }
@@ -95,56 +95,56 @@ async function itself(
   return { tag: 'shown', state, copy: null, facts }
 }
 
-async function empty(folder: string): Promise<{ readonly tag: 'shown' } & Shown> {
+async function emptyState(folder: string): Promise<{ readonly tag: 'shown' } & Shown> {
   const path = join(folder, 'empty')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const facts = { how: 'none', consistency: null, bytes: 0, ms: 0, excluded: [] } as const
   return { tag: 'shown', state: { tag: 'folder', path }, copy: null, facts }
 }
 
-interface Between {
+interface SnapshotSource {
   readonly live: string
-  /** What runs now: it knows how its own state is copied. */
+  /** The running version, which defines how its state is copied. */
   readonly before: OtaJson
 }
 
-async function take(tools: StateTools, asked: StateAsked, between: Between): Promise<Snapshot> {
-  const { clock, app } = tools
-  const { live, before } = between
-  const into = join(asked.folder, 'copy')
+async function snapshot(deps: StateTools, request: StateAsked, source: SnapshotSource): Promise<Snapshot> {
+  const { clock, app } = deps
+  const { live, before } = source
+  const into = join(request.folder, 'copy')
   const mode = before.state.snapshot
-  if (typeof mode !== 'string') return await byHook(tools, asked, between)
+  if (typeof mode !== 'string') return await snapshotWithHook(deps, request, source)
   return await takeSnapshot(clock, live, into, {
     asked: mode,
     app,
-    ...(asked.maxBytes === undefined ? {} : { maxBytes: asked.maxBytes })
+    ...(request.maxBytes === undefined ? {} : { maxBytes: request.maxBytes })
   })
 }
 
 /**
- * `state.snapshot` as a program of the version that runs: it reads the live state at
- * `OTA_STATE_DIR` and leaves a copy at `OTA_STATE_COPY`, in a jail like every other hook.
+ * Runs the running version's `state.snapshot` hook in a jail. It reads `OTA_STATE_DIR` and writes a
+ * copy to `OTA_STATE_COPY`.
  */
-async function byHook(
+async function snapshotWithHook(
   { clock, home }: StateTools,
   { from, folder, jail }: StateAsked,
-  { live, before }: Between
+  { live, before }: SnapshotSource
 ): Promise<Snapshot> {
   const start = clock.steadyMs()
   const done = (): { consistency: 'crash'; ms: number } => ({
     consistency: 'crash',
     ms: Math.round(clock.steadyMs() - start)
   })
-  const no = (why: string): Snapshot => ({ tag: 'unavailable', why, ...done() })
+  const unavailable = (why: string): Snapshot => ({ tag: 'unavailable', why, ...done() })
   const found = await jail()
   const run = before.state.snapshot
-  if (found.tag === 'none') return no(`there is no jail for the hook: ${found.why}`)
-  if (typeof run === 'string' || from === null) return no('there is no hook')
+  if (found.tag === 'none') return unavailable(`there is no jail for the hook: ${found.why}`)
+  if (typeof run === 'string' || from === null) return unavailable('there is no hook')
   const path = join(folder, 'copy', 'state')
   await onDisk('make folder', path, async () => await fs.mkdir(path, { recursive: true }))
   const node = await ownNode()
   const { uid, gid } = await onDisk('look at', live, async () => await fs.lstat(live))
-  const late = AbortSignal.timeout(hookMs)
+  const timeout = AbortSignal.timeout(hookMs)
   const end = await stayInJail(
     found.jail,
     {
@@ -165,21 +165,21 @@ async function byHook(
       links: [],
       overlays: [],
       network: 'loopback',
-      signal: late,
-      // only who owns the state can read it
+      signal: timeout,
+      // Only the state's owner can read it.
       ...(uid === 0 ? {} : { user: { uid, gid } })
     },
     { onBegin: () => undefined, onLine: () => undefined }
   )
-  const how = { signal: null, timedOut: late.aborted, overflowed: false, hasResult: null }
+  const how = { signal: null, timedOut: timeout.aborted, overflowed: false, hasResult: null }
   const verdict = judgeHookExit({ ...how, exit: end.exit })
   if (verdict.tag !== 'done') {
-    const said = end.output.trim().slice(-1_024)
+    const output = end.output.trim().slice(-1_024)
     const text = verdict.tag === 'failed' ? verdict.text : verdict.tag
-    return no(`the hook that copies the state: ${text} ${said}`.trim())
+    return unavailable(`the snapshot hook failed: ${text} ${output}`.trim())
   }
   const { bytes, files, excluded, fault } = await planCopy(path)
-  if (fault !== null) return no(`the hook left a copy that is none: ${fault}`)
+  if (fault !== null) return unavailable(`the snapshot hook left an invalid copy: ${fault}`)
   const copy = { how: 'copy', bytes, files, excluded, path, layer: null } as const
   return { tag: 'copied', copy, ...done() }
 }

@@ -2,20 +2,20 @@ import type { Clock } from '../../base/ports.ts'
 import { SECOND } from '../../base/units.ts'
 import { copyState, type CopyOptions, type CopyResult } from './copy.ts'
 
-/** An app of level 2 that can be asked to quiet its disk, or is not there at all. */
+/** Pauses and resumes the disk writes of a level 2 app. */
 export interface Freezer {
   /** `OTA=freeze`; true when it said `frozen` in time. */
   freeze(): Promise<boolean>
-  /** `OTA=thaw`; also sent after a freeze that nobody confirmed. */
+  /** `OTA=thaw`; also sent after an unconfirmed freeze. */
   thaw(): Promise<void>
 }
 
-/** An app thaws by itself after this: a copy that took longer is of a moving state. */
+/** An app thaws by itself after this long, so a slower copy is inconsistent. */
 const frozenMs = SECOND
 
 /**
- * How the copy relates to what the app was doing. `crash`: as after a crash, which every store has
- * to survive; `freeze`: while it stood still; `still`: it does not run.
+ * `crash`: taken while the app ran, as after a crash; `freeze`: taken while it was frozen; `still`:
+ * the app was not running.
  */
 export type Consistency = 'crash' | 'freeze' | 'still'
 
@@ -28,8 +28,8 @@ export interface TakeOptions extends Omit<CopyOptions, 'still'> {
 }
 
 /**
- * A copy as `state.snapshot` asks for it. A freeze that is not confirmed, or ends before the copy,
- * is `unavailable`: a release that asks for it cannot live with less.
+ * Copies state as `state.snapshot` requests. An unconfirmed or expired freeze gives `unavailable`,
+ * because the release depends on that consistency.
  */
 export async function takeSnapshot(
   clock: Clock,
@@ -37,27 +37,27 @@ export async function takeSnapshot(
   into: string,
   options: TakeOptions
 ): Promise<Snapshot> {
-  const { asked, app, ...how } = options
+  const { asked: mode, app, ...rest } = options
   const start = clock.steadyMs()
   const done = (consistency: Consistency, result: CopyResult): Snapshot => ({
     ...result,
     consistency,
     ms: Math.round(clock.steadyMs() - start)
   })
-  if (app === null) return done('still', await copyState(from, into, { ...how, still: true }))
-  if (asked === 'crash') return done('crash', await copyState(from, into, { ...how, still: false }))
+  if (app === null) return done('still', await copyState(from, into, { ...rest, still: true }))
+  if (mode === 'crash') return done('crash', await copyState(from, into, { ...rest, still: false }))
   try {
-    if (!(await app.freeze())) return done('crash', no('the app did not say that it stands still'))
+    if (!(await app.freeze())) return done('crash', unavailable('the app did not confirm the freeze'))
     const frozen = clock.steadyMs()
-    const result = await copyState(from, into, { ...how, still: false })
+    const result = await copyState(from, into, { ...rest, still: false })
     const took = Math.round(clock.steadyMs() - frozen)
     if (result.tag === 'unavailable' || took <= frozenMs) return done('freeze', result)
-    return done('crash', no(`the copy took ${took} ms, and the app stands still for ${frozenMs}`))
+    return done('crash', unavailable(`the copy took ${took} ms, but a freeze lasts ${frozenMs} ms`))
   } finally {
     await app.thaw()
   }
 }
 
-function no(why: string): CopyResult {
+function unavailable(why: string): CopyResult {
   return { tag: 'unavailable', why }
 }

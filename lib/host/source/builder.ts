@@ -8,66 +8,63 @@ import { findProgram, systemPath } from '../jail/places.ts'
 import { buildRelease } from './build.ts'
 import { noGit } from './git.ts'
 
-/** Left over on the disk beside everything that a build is known to need. */
+/** Disk space to keep free beyond the build's estimate. */
 const reserveBytes = 64 * MIB
 
 /** One release to be built; everything lies below `folder`, which the caller removes. */
 export interface Building {
   readonly source: Source
   readonly artifact: Artifact
-  /** The bundle as its core has it; only read once the machine can build. */
+  /** The bundle's blocks, read only after the host has passed its checks. */
   readonly blocks: AsyncIterable<Bytes>
   readonly folder: string
-  /** Where the tree is put, as by a fetch: must not exist. */
+  /** The destination; must not exist. */
   readonly into: string
   readonly signal?: AbortSignal | undefined
 }
 
-/** Makes the trees of releases from their sources, where an operator wants it so. */
+/** Builds releases from source on nodes that are configured to do so. */
 export class SourceBuilder {
   readonly #disk: Disk
-  readonly #how: FindJail & { readonly git?: string }
+  readonly #options: FindJail & { readonly git?: string }
 
-  constructor(disk: Disk, how: FindJail & { readonly git?: string } = {}) {
+  constructor(disk: Disk, options: FindJail & { readonly git?: string } = {}) {
     this.#disk = disk
-    this.#how = how
+    this.#options = options
   }
 
-  /**
-   * Throws `CANNOT_BUILD` where no jail can be made, as nothing is built outside of one (S52), and
-   * without git.
-   */
+  /** Throws `CANNOT_BUILD` without git or a jail; builds never run unjailed (S52). */
   async check(): Promise<void> {
     await this.#jail()
-    const { git = 'git', path = systemPath } = this.#how
+    const { git = 'git', path = systemPath } = this.#options
     if ((await findProgram(git, path)) === null) throw noGit()
   }
 
   /**
-   * The signed tree in `into`, or nothing. Errors of `buildRelease`; `NO_SPACE` before anything is
-   * written; `LENGTH_EXCEEDED` for a bundle that is longer than signed.
+   * Builds the signed tree into `into`. Throws like `buildRelease`, `NO_SPACE` before writing
+   * anything, and `LENGTH_EXCEEDED` for an oversized bundle.
    */
-  async build({ folder, blocks, ...order }: Building): Promise<void> {
+  async build({ folder, blocks, ...job }: Building): Promise<void> {
     const jail = await this.#jail()
     const disk = this.#disk
-    const { source, artifact, into, signal } = order
+    const { source, artifact, into, signal } = job
     await disk.makeFolder(into.slice(0, into.lastIndexOf('/')))
     await disk.makeFolder(folder)
     await this.#checkSpace(folder, source, artifact)
     const bundle = `${folder}/bundle`
     await writeSource(disk, bundle, { source, blocks })
-    const { git } = this.#how
-    const shop = { disk, jail, folder: `${folder}/shop`, signal, ...(git !== undefined && { git }) }
-    await buildRelease(shop, { source, artifact, bundle, into })
+    const { git } = this.#options
+    const workspace = { disk, jail, folder: `${folder}/shop`, signal, ...(git !== undefined && { git }) }
+    await buildRelease(workspace, { source, artifact, bundle, into })
   }
 
   async #jail(): Promise<Jail> {
-    const found = await findJail(this.#how)
+    const found = await findJail(this.#options)
     if (found.tag === 'jail') return found.jail
-    throw new OtaError('CANNOT_BUILD', `this machine makes no jail: ${found.why}`)
+    throw new OtaError('CANNOT_BUILD', `no jail is available on this machine: ${found.why}`)
   }
 
-  /** Bundle, repository and checkout; the tree as it is built, and as it is placed. */
+  /** Allows for the bundle, repository and checkout, and two copies of the tree. */
   async #checkSpace(folder: string, { core }: Source, { bytes }: Artifact): Promise<void> {
     const [have, need] = [
       await this.#disk.freeBytes(folder),
@@ -85,9 +82,8 @@ export class SourceBuilder {
 }
 
 /**
- * Writes the bundle that came as the blocks of its core to `file`, which must not exist. Whether
- * it is the signed one is judged where it is opened; what is longer than signed is
- * `LENGTH_EXCEEDED`.
+ * Writes a bundle's blocks to the new `file`. Checks only the length (`LENGTH_EXCEEDED`);
+ * `openSource` verifies the hash.
  */
 export async function writeSource(
   disk: Disk,

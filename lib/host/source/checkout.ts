@@ -5,21 +5,21 @@ import { scanTree } from '../../artifact/scan.ts'
 import { gitEnv, noGit, plainAttributes } from './git.ts'
 import { failed, insideTree, work, type Workshop } from './workshop.ts'
 
-/** A bundle opened: what its one ref names, as files. */
+/** The checked-out files of a bundle's single ref. */
 export interface Checkout {
   readonly commit: string
   /** Date of the commit, unix seconds. */
   readonly dateS: number
-  /** The files, in the workshop. */
+  /** The folder in the workspace. */
   readonly tree: string
   readonly manifest: Manifest
-  /** Tree digest of the files: this, never a hash of git, says what they are. */
+  /** The tree digest, which identifies the files; git's hashes are not relied on. */
   readonly listingHash: Uint8Array
 }
 
 const objectName = /^(?:[0-9a-f]{40}|[0-9a-f]{64})$/
 const submoduleMode = '160000'
-const manyRefs = 93
+const multipleRefsExit = 93
 
 /**
  * Arguments: the program, the folder for the files. Prints commit, date and listing. All objects
@@ -30,7 +30,7 @@ set -eu
 git=$1 tree=$2
 "$git" init --quiet --template=
 refs=$("$git" bundle unbundle /bundle)
-[ "$(printf '%s\\n' "$refs" | wc -l)" = 1 ] || exit ${manyRefs}
+[ "$(printf '%s\\n' "$refs" | wc -l)" = 1 ] || exit ${multipleRefsExit}
 "$git" fsck --full --strict --no-dangling --no-progress >&2
 commit=$("$git" rev-parse --verify "\${refs%% *}^{commit}")
 date=$("$git" show --no-patch --format=%ct "$commit")
@@ -42,13 +42,12 @@ find "$tree" -exec touch -h -d "@$date" {} +
 `
 
 /**
- * Opens a bundle whose hash was judged before, with git in the jail: all objects are checked, no
- * hook, filter, submodule or transport of it has any effect. `CANNOT_BUILD` without git and for a
- * bundle that is damaged, incomplete or has more than one ref; `BAD_TREE` for files that no tree
- * may hold.
+ * Checks out a hash-verified bundle with git in the jail, with hooks, filters, submodules and
+ * transports disabled. Throws `CANNOT_BUILD` without git or for a damaged, incomplete or multi-ref
+ * bundle, and `BAD_TREE` for files that a tree may not contain.
  */
-export async function checkOut(shop: Workshop, bundle: string): Promise<Checkout> {
-  const { disk, folder, git = 'git' } = shop
+export async function checkOut(workspace: Workshop, bundle: string): Promise<Checkout> {
+  const { disk, folder, git = 'git' } = workspace
   const [repository, tree] = [`${folder}/git`, `${folder}/tree`]
   await disk.makeFolder(`${repository}/info`)
   await disk.makeFolder(tree)
@@ -61,39 +60,39 @@ export async function checkOut(shop: Workshop, bundle: string): Promise<Checkout
     { path: tree, at: insideTree }
   ]
   const argv = ['sh', '-c', openScript, 'sh', git, insideTree]
-  const end = await work(shop, { argv, env, readOnly, writable })
+  const end = await work(workspace, { argv, env, readOnly, writable })
   if (end.exit === 127) throw noGit()
-  if (end.exit === manyRefs) throw unfit('it has more than one ref')
+  if (end.exit === multipleRefsExit) throw invalidBundle('it has more than one ref')
   if (end.exit !== 0) throw failed('git on the bundle', end)
   const [commit = '', date = '', ...listing] = toText(end.stdout).split('\n')
   const dateS = Number(date)
-  if (!objectName.test(commit) || !/^\d{1,12}$/.test(date)) throw unfit('its ref is no commit')
+  if (!objectName.test(commit) || !/^\d{1,12}$/.test(date)) throw invalidBundle('its ref is not a commit')
   refuseSubmodules(listing.join('\n'))
   const manifest = await scanTree(disk, tree)
-  await refuseFilters(shop, tree, manifest)
+  await refuseFilters(workspace, tree, manifest)
   const listingHash = treeDigest(encodeManifest(manifest))
   return { commit, dateS, tree, manifest, listingHash }
 }
 
-/** Another repository at some commit: its bytes are in no bundle. */
+/** A submodule's files are not in the bundle. */
 function refuseSubmodules(listing: string): void {
-  const entry = listing.split('\0').find((one) => one.startsWith(`${submoduleMode} `))
+  const entry = listing.split('\0').find((line) => line.startsWith(`${submoduleMode} `))
   if (entry === undefined) return
-  throw unfit(`"${entry.split('\t')[1] ?? ''}" is a submodule: vendor its files instead`)
+  throw invalidBundle(`"${entry.split('\t')[1] ?? ''}" is a submodule: vendor its files instead`)
 }
 
-/** Files behind a filter (LFS) are stand-ins for bytes that lie elsewhere. */
-async function refuseFilters(shop: Workshop, tree: string, manifest: Manifest): Promise<void> {
+/** Filtered files (LFS) are placeholders for content outside the bundle. */
+async function refuseFilters(workspace: Workshop, tree: string, manifest: Manifest): Promise<void> {
   for (const { tag, path } of manifest.entries) {
     if (tag !== 'file' || path.split('/').at(-1) !== '.gitattributes') continue
-    const text = toText((await shop.disk.read(`${tree}/${path}`)) ?? new Uint8Array(0))
+    const text = toText((await workspace.disk.read(`${tree}/${path}`)) ?? new Uint8Array(0))
     const lines = text.split('\n').filter((line) => !line.trimStart().startsWith('#'))
     if (lines.some((line) => /\sfilter=/.test(line))) {
-      throw unfit(`"${path}" names a filter: commit the files themselves`)
+      throw invalidBundle(`"${path}" names a filter: commit the files themselves`)
     }
   }
 }
 
-function unfit(why: string): OtaError {
-  return new OtaError('CANNOT_BUILD', `the bundle is no source: ${why}`)
+function invalidBundle(reason: string): OtaError {
+  return new OtaError('CANNOT_BUILD', `invalid source bundle: ${reason}`)
 }

@@ -1,3 +1,4 @@
+/** Creates source bundles with git, isolated from user and repository settings. */
 import { execFile } from 'node:child_process'
 import * as fs from 'node:fs/promises'
 import { promisify } from 'node:util'
@@ -6,13 +7,13 @@ import { errnoOf } from '../failure.ts'
 import { systemPath } from '../jail/places.ts'
 
 const outputBytesMax = 1_048_576
-/** A folder has no date of its own: the first one that every archive format can say. */
+/** The commit date for a plain folder: 1980, the earliest that every archive format supports. */
 const folderDate = '315532800 +0000'
 
-/** Beats every `.gitattributes`: what is checked out are the very bytes that were committed. */
+/** Overrides `.gitattributes`, so that files are checked out exactly as committed. */
 export const plainAttributes = '* -text -eol -ident -filter -working-tree-encoding\n'
 
-/** Settings that no repository and no user can change: nothing of them is run, nobody is asked. */
+/** Overrides repository and user settings that could run code or alter files. */
 const settings = [
   ['core.hooksPath', '/dev/null'],
   ['protocol.allow', 'never'],
@@ -41,7 +42,7 @@ export function gitEnv(home: string): ReadonlyMap<string, string> {
   return env
 }
 
-/** What a bundle is made of: a repository with one of its tags, or a folder as it lies there. */
+/** A repository with an optional tag, or a plain folder. */
 export type BundleFrom =
   | { readonly tag: 'git'; readonly repository: string; readonly name: string | null }
   | { readonly tag: 'folder'; readonly folder: string }
@@ -65,23 +66,23 @@ export async function makeBundle(from: BundleFrom, options: MakeBundle): Promise
   const { file, scratch, git = 'git' } = options
   await fs.mkdir(scratch, { recursive: true })
   try {
-    const run = async (args: readonly string[], more: Git = {}): Promise<string> =>
+    const run = async (args: readonly string[], more: Env = {}): Promise<string> =>
       await runGit(git, args, { ...Object.fromEntries(gitEnv(scratch)), ...more })
     if (from.tag === 'folder') {
-      const own = { GIT_DIR: `${scratch}/git`, GIT_WORK_TREE: from.folder }
+      const env = { GIT_DIR: `${scratch}/git`, GIT_WORK_TREE: from.folder }
       await commitFolder(
-        async (...args) => await run(args, own),
-        own.GIT_DIR,
+        async (...args) => await run(args, env),
+        env.GIT_DIR,
         options.excluded ?? []
       )
-      await run(['bundle', 'create', '--quiet', file, 'HEAD'], own)
+      await run(['bundle', 'create', '--quiet', file, 'HEAD'], env)
       return
     }
     const { repository, name } = from
     const ref = name === null ? 'HEAD' : `refs/tags/${name}`
-    const at = ['-C', repository]
-    await run([...at, 'rev-parse', '--quiet', '--verify', '--end-of-options', `${ref}^{commit}`])
-    await run([...at, 'bundle', 'create', '--quiet', file, ref])
+    const inRepository = ['-C', repository]
+    await run([...inRepository, 'rev-parse', '--quiet', '--verify', '--end-of-options', `${ref}^{commit}`])
+    await run([...inRepository, 'bundle', 'create', '--quiet', file, ref])
   } catch (cause) {
     if (cause instanceof OtaError && cause.code === 'USAGE') throw noSource(from, cause)
     throw cause
@@ -90,7 +91,7 @@ export async function makeBundle(from: BundleFrom, options: MakeBundle): Promise
   }
 }
 
-type Git = Readonly<Record<string, string>>
+type Env = Readonly<Record<string, string>>
 
 async function commitFolder(
   run: (...args: readonly string[]) => Promise<string>,
@@ -104,36 +105,35 @@ async function commitFolder(
   const list = `${repository}/info/paths`
   await fs.writeFile(list, paths.join('\0'))
   await run('add', '--all', '--force', `--pathspec-from-file=${list}`, '--pathspec-file-nul')
-  const who = ['-c', 'user.name=source', '-c', 'user.email=source@localhost']
+  const author = ['-c', 'user.name=source', '-c', 'user.email=source@localhost']
   const date = [`--date=${folderDate}`, '--quiet', '--no-gpg-sign', '--message', 'source']
-  await run(...who, 'commit', ...date)
+  await run(...author, 'commit', ...date)
 }
 
-async function runGit(git: string, args: readonly string[], env: Git): Promise<string> {
+async function runGit(git: string, args: readonly string[], env: Env): Promise<string> {
   const all = { PATH: systemPath, GIT_COMMITTER_DATE: folderDate, ...env }
   try {
     const options = { env: all, maxBuffer: outputBytesMax }
     return (await promisify(execFile)(git, args, options)).stdout
   } catch (cause) {
     if (errnoOf(cause) === 'ENOENT') throw noGit(cause)
-    const said = cause instanceof Error && 'stderr' in cause ? String(cause.stderr).trim() : ''
-    throw new OtaError('USAGE', `git: ${said.split('\n').at(-1) ?? ''}`, { cause })
+    const stderr = cause instanceof Error && 'stderr' in cause ? String(cause.stderr).trim() : ''
+    throw new OtaError('USAGE', `git: ${stderr.split('\n').at(-1) ?? ''}`, { cause })
   }
 }
 
 function noSource(from: BundleFrom, cause: OtaError): OtaError {
   const hint = cause.message === 'git: ' ? 'see: git tag --list, git log' : cause.message
   if (from.tag === 'folder') {
-    return new OtaError('USAGE', `${from.folder} cannot be made a bundle`, { hint, cause })
+    return new OtaError('USAGE', `cannot create a bundle from ${from.folder}`, { hint, cause })
   }
   const what = from.name === null ? 'commit' : `tag "${from.name}"`
   return new OtaError('USAGE', `${from.repository} has no ${what} to bundle`, { hint, cause })
 }
 
-/** Git is a program of this machine, and where it is not there is no building. */
 export function noGit(cause?: unknown): OtaError {
-  return new OtaError('CANNOT_BUILD', 'git is not on this machine', {
-    hint: 'install git, or take the built release',
+  return new OtaError('CANNOT_BUILD', 'git is not installed', {
+    hint: 'install git, or use the prebuilt release',
     cause
   })
 }

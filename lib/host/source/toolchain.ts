@@ -1,3 +1,4 @@
+/** Locates build tools and checks their versions against the recipe. */
 import { realpath } from 'node:fs/promises'
 import { homedir } from 'node:os'
 import { dirname } from 'node:path'
@@ -8,32 +9,32 @@ import type { Place } from '../jail/job.ts'
 import { systemPath } from '../jail/places.ts'
 import { work, type Work, type Workshop } from './workshop.ts'
 
-/** Folders with programs that every jail shows. */
-const shown = ['/usr', '/bin', '/nix/store']
+/** Program folders that every jail mounts. */
+const mountedFolders = ['/usr', '/bin', '/nix/store']
 
-/** Where programs of a build are found: the system's, and the Node that runs us. */
+/** The search path and extra mounts for a build. */
 export interface Tools {
   readonly path: string
   readonly places: readonly Place[]
 }
 
-/** A Node that lies elsewhere is shown too, unless its folder holds the home. */
+/** Also mounts this process's Node prefix, unless that would expose the user's home. */
 export async function findTools(program = process.execPath, home = homedir()): Promise<Tools> {
   const bin = dirname(await realpath(program))
   const prefix = dirname(bin)
   if (systemPath.split(':').includes(bin)) return { path: systemPath, places: [] }
   const path = `${bin}:${systemPath}`
-  if (shown.some((folder) => isWithin(prefix, folder))) return { path, places: [] }
+  if (mountedFolders.some((folder) => isWithin(prefix, folder))) return { path, places: [] }
   if (prefix === '/' || isWithin(home, prefix)) return { path: systemPath, places: [] }
   return { path, places: [{ path: prefix, at: prefix }] }
 }
 
 /**
- * Asks each program of the recipe for its version, in the jail. Another version is no attack and no
- * fault of the source: `CANNOT_BUILD` (S52).
+ * Queries each tool's version in the jail. A mismatch is the host's problem, not the source's, and
+ * throws `CANNOT_BUILD` (S52).
  */
 export async function checkToolchain(
-  shop: Workshop,
+  workspace: Workshop,
   { toolchain }: Recipe,
   base: Omit<Work, 'argv'>
 ): Promise<void> {
@@ -42,33 +43,33 @@ export async function checkToolchain(
   const timeMs = Math.max(limits?.timeMs ?? 0, 30_000)
   const query = limits === undefined ? base : { ...base, limits: { ...limits, timeMs } }
   for (const [name, version] of toolchain) {
-    // most programs know the first, some only the second
-    const asked = [
-      await work(shop, { ...query, argv: [name, '--version'] }),
-      await work(shop, { ...query, argv: [name, 'version'] })
+    // Most tools support the first form, some only the second.
+    const results = [
+      await work(workspace, { ...query, argv: [name, '--version'] }),
+      await work(workspace, { ...query, argv: [name, 'version'] })
     ]
-    const [first] = asked
+    const [first] = results
     if (first?.exit === 127) {
-      throw new OtaError('CANNOT_BUILD', `${name} is not on this machine, need ${version}`)
+      throw new OtaError('CANNOT_BUILD', `${name} is not installed, need ${version}`)
     }
-    const said = asked.map(({ output }) => toText(output.slice(0, 4_096)))
-    if (said.some((text) => hasVersion(text, version))) continue
-    const have = said[0]?.trim().split('\n')[0]?.slice(0, 80) ?? ''
+    const outputs = results.map(({ output }) => toText(output.slice(0, 4_096)))
+    if (outputs.some((text) => hasVersion(text, version))) continue
+    const have = outputs[0]?.trim().split('\n')[0]?.slice(0, 80) ?? ''
     throw new OtaError('CANNOT_BUILD', `${name} here is "${have}", the recipe needs ${version}`, {
-      hint: 'other tools give other bytes: install that version, or take the built release',
+      hint: 'another version may build other bytes: install that one, or use the prebuilt release',
       facts: { tool: name, have, need: version }
     })
   }
 }
 
 /**
- * Whether a version stands in a text as a whole: 1.2 is neither in 1.20 nor in 1.2.1. The version
- * is foreign text, so it is looked for as it is and never becomes a pattern (S88).
+ * Matches a whole version: 1.2 is not found in 1.20 or 1.2.1. The version is untrusted, so it is
+ * never used as a pattern (S88).
  */
 export function hasVersion(text: string, version: string): boolean {
   if (version === '') return false
-  for (let at = text.indexOf(version); at !== -1; at = text.indexOf(version, at + 1)) {
-    const [before, after] = [text.slice(0, at), text.slice(at + version.length)]
+  for (let index = text.indexOf(version); index !== -1; index = text.indexOf(version, index + 1)) {
+    const [before, after] = [text.slice(0, index), text.slice(index + version.length)]
     if (!/[0-9.]$/.test(before) && !/^(?:[\w+-]|\.\w)/.test(after)) return true
   }
   return false

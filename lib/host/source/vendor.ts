@@ -8,7 +8,7 @@ import {
 } from '../../artifact/manifest.ts'
 import { isWithin, recipeFile, type Recipe } from '../../records/recipe.ts'
 
-/** Folders that package managers fill: nothing in one of these is of the authors' own writing. */
+/** Folder names that hold third-party code. */
 const vendorNames = ['node_modules', 'vendor', 'bower_components', 'third_party']
 
 interface Drift {
@@ -19,20 +19,20 @@ interface Drift {
 }
 
 /**
- * Holds what is vendored against the list of the recipe, before anything of it is run: a dependency
- * that is missing, changed or not listed is `DEPENDENCY_DRIFT` with its path and both hashes (S53).
+ * Compares vendored files with the recipe before anything runs. A missing, changed or unlisted
+ * dependency throws `DEPENDENCY_DRIFT` with its path and both hashes (S53).
  */
 export function checkDependencies(manifest: Manifest, recipe: Recipe): void {
   const drifts = [...changed(manifest, recipe), ...unlisted(manifest, recipe)]
   const [first] = drifts
   if (first === undefined) return
-  const { path, why, have, need } = first
+  const { path, why: reason, have, need } = first
   const more = drifts.length === 1 ? '' : ` (and ${drifts.length - 1} more)`
   const entry = have === null ? '' : JSON.stringify({ path, hash: toHex(have) })
-  throw new OtaError('DEPENDENCY_DRIFT', `dependency "${path}" ${why}${more}`, {
+  throw new OtaError('DEPENDENCY_DRIFT', `dependency "${path}" ${reason}${more}`, {
     hint:
       entry === ''
-        ? `put it back, or strike it from ${recipeFile}`
+        ? `restore it, or remove it from ${recipeFile}`
         : `if this is the one you reviewed, ${recipeFile} lists it as ${entry}`,
     facts: {
       path,
@@ -43,7 +43,7 @@ export function checkDependencies(manifest: Manifest, recipe: Recipe): void {
   })
 }
 
-/** BLAKE2b-256 of a file, tree digest of a folder; null for what is not there or a link. */
+/** BLAKE2b-256 of a file or tree digest of a folder; null for a symlink or missing path. */
 export function hashAt({ entries }: Manifest, path: string): Bytes | null {
   const own = entries.find((entry) => entry.path === path)
   if (own !== undefined) return own.tag === 'file' ? own.hash : null
@@ -61,27 +61,27 @@ function changed(manifest: Manifest, { dependencies }: Recipe): readonly Drift[]
   })
 }
 
-/** A folder of which nothing is listed is named once, as it can be listed as one. */
+/** A wholly unlisted folder is reported once, since it can be listed as one entry. */
 function unlisted(manifest: Manifest, { vendor, dependencies }: Recipe): readonly Drift[] {
   const drifts = new Map<string, Drift>()
-  const whole = new Map<string, Bytes | null>()
+  const folderHashes = new Map<string, Bytes | null>()
   for (const { path } of manifest.entries) {
     if (dependencies.some((one) => isWithin(path, one.path))) continue
     const above = vendorAbove(path, vendor)
     if (above === null) continue
     const folder = foldersBelow(above, path).find((one) => {
       if (dependencies.some((listed) => isWithin(listed.path, one))) return false
-      if (!whole.has(one)) whole.set(one, treeAt(manifest, one))
-      return whole.get(one) !== null
+      if (!folderHashes.has(one)) folderHashes.set(one, treeAt(manifest, one))
+      return folderHashes.get(one) !== null
     })
     const named = folder ?? path
-    const have = whole.get(named) ?? hashAt(manifest, named)
+    const have = folderHashes.get(named) ?? hashAt(manifest, named)
     drifts.set(named, { path: named, why: 'is not listed', have, need: null })
   }
   return [...drifts.values()]
 }
 
-/** Null for what is no tree by itself, as its links lead out of it. */
+/** Null if the folder is not a valid tree, because its symlinks lead outside. */
 function treeAt(manifest: Manifest, folder: string): Bytes | null {
   try {
     return hashAt(manifest, folder)
@@ -91,14 +91,14 @@ function treeAt(manifest: Manifest, folder: string): Bytes | null {
   }
 }
 
-/** The folders between one and a path in it, outermost first. */
+/** The folders between `above` and `path`, outermost first. */
 function foldersBelow(above: string, path: string): readonly string[] {
   const parts = path.split('/')
   const depth = above.split('/').length
   return parts.slice(depth, -1).map((_, at) => parts.slice(0, depth + at + 1).join('/'))
 }
 
-/** The outermost folder of dependencies that a path lies in; null: it is of the source. */
+/** The outermost vendor folder that contains `path`, if any. */
 function vendorAbove(path: string, vendor: readonly string[]): string | null {
   const folders = path.split('/').slice(0, -1)
   const named = folders.findIndex((part) => vendorNames.includes(part))

@@ -2,12 +2,12 @@ import type { LocalHooks } from '../app/runspec.ts'
 import type { HookEnd } from '../bounded.ts'
 
 /**
- * `retry`: it asks for another try later. `failed`: with the reason in words; `number` is what it
- * ended with where it chose one that means a lasting failure.
+ * `retry` asks for a later attempt. In `failed`, `number` is the exit code if it signals a
+ * permanent failure.
  */
 export type HookVerdict =
   | { readonly tag: 'done' }
-  /** Only in a dialect that has a number for it: there is no such hook. */
+  /** The hook is not implemented; only some dialects have a code for this. */
   | { readonly tag: 'absent' }
   | { readonly tag: 'retry' }
   | { readonly tag: 'failed'; readonly number: number | null; readonly text: string }
@@ -17,28 +17,28 @@ const MENDER_RETRY = 21
 const COSMOVISOR = { absent: 1, failed: 30, retry: 31 }
 
 /**
- * What the end of a hook means. Anything that is not named is a failure, and no number of the
- * house's own means "go on without" (S89); a dialect is for the operator's hooks alone.
+ * Interprets a hook's exit. Any unknown code is a failure, and no native code means "skip" (S89).
+ * Other dialects apply only to operator hooks.
  */
 export function judgeHookExit(
   end: HookEnd,
   dialect: LocalHooks['dialect'] = 'upswell'
 ): HookVerdict {
   const { exit } = end
-  if (end.timedOut) return failed('it took longer than it may')
-  if (end.overflowed) return failed('it printed more than it may')
-  if (exit === null) return failed(`it was ended by ${end.signal ?? 'a signal'}`)
+  if (end.timedOut) return failed('timed out')
+  if (end.overflowed) return failed('exceeded the output limit')
+  if (exit === null) return failed(`killed by ${end.signal ?? 'a signal'}`)
   if (dialect === 'cosmovisor') {
     if (exit === COSMOVISOR.absent) return { tag: 'absent' }
     if (exit === COSMOVISOR.retry) return { tag: 'retry' }
   }
   if (exit === RETRY || (dialect === 'mender' && exit === MENDER_RETRY)) return { tag: 'retry' }
   if (exit === 0) {
-    return end.hasResult === false ? failed('it ended with 0 and no result') : { tag: 'done' }
+    return end.hasResult === false ? failed('exited with code 0 but no result') : { tag: 'done' }
   }
-  // 64 to 78 without 75: the numbers of sysexits, by which a program says why it never will
-  const lasting = exit >= 64 && exit <= 78
-  return { tag: 'failed', number: lasting ? exit : null, text: `it ended with ${exit}` }
+  // The sysexits codes, apart from 75, are permanent failures.
+  const isPermanent = exit >= 64 && exit <= 78
+  return { tag: 'failed', number: isPermanent ? exit : null, text: `exited with code ${exit}` }
 }
 
 function failed(text: string): HookVerdict {

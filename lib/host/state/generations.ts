@@ -9,20 +9,19 @@ import type { AppUser } from '../rights/user.ts'
 import { decodeMeta, encodeMeta, isGen, type GenMeta } from './meta.ts'
 import { removeState, sealTree, type Owner } from './walk.ts'
 
-/** What a new generation is for. */
+/** The metadata needed to create a generation. */
 export type GenDraft = Pick<GenMeta, 'schema' | 'class' | 'from' | 'op'>
 
 /**
- * The folder `state`: one generation of the app's data per schema it went through, each with what
- * this node knows of it. A generation that is not sealed is garbage; one that a version wrote to
- * and was taken back from stays until the operator removes it.
+ * The `state` folder: one generation of app data per schema, each with a metadata file. An unsealed
+ * generation is garbage. One that was rolled back from stays until the operator removes it.
  */
 export class Generations {
   readonly folder: string
   readonly #disk: Disk
   readonly #user: AppUser | null
 
-  /** `user`: whom the app runs as; null: as ourselves. */
+  /** `user` is the app user, or null for the daemon's own. */
   constructor(disk: Disk, folder: string, user: AppUser | null) {
     this.#disk = disk
     this.folder = folder
@@ -33,22 +32,22 @@ export class Generations {
     return join(this.folder, gen)
   }
 
-  /** `NO_PERMISSION` where another user could put something else in place of the state. */
+  /** Throws `NO_PERMISSION` if another user could tamper with the path. */
   async check(gen: string | null = null): Promise<void> {
     const path = gen === null ? this.folder : this.path(gen)
     await checkWay(dirname(this.folder), path, this.#user)
   }
 
-  /** Null for a generation of before these notes were kept, and for none. */
+  /** Null if the generation is missing or predates metadata files. */
   async metaOf(gen: string): Promise<GenMeta | null> {
     const path = `${this.path(gen)}.meta`
     const bytes = await this.#disk.read(path)
     return bytes === null ? null : decodeMeta(bytes, path)
   }
 
-  /** What its check found when it was made, in one hash; null: nobody knows. */
+  /** The digest of its check result at creation; null if unknown. */
   async digestOf(gen: string): Promise<string | null> {
-    return (await this.#readable(gen))?.digest ?? null
+    return (await this.#tryMeta(gen))?.digest ?? null
   }
 
   /** The generation that `live` links to; null if the link or its target is missing. */
@@ -63,7 +62,7 @@ export class Generations {
   async newestWithData(): Promise<string | null> {
     const gens = (await this.#disk.list(this.folder)).filter(isGen)
     for (const gen of gens.toSorted((a, b) => genNumber(b) - genNumber(a))) {
-      const { sealed, rejected } = (await this.#readable(gen)) ?? unnoted(gen)
+      const { sealed, rejected } = (await this.#tryMeta(gen)) ?? legacyMeta(gen)
       if (sealed && !rejected && (await this.#disk.list(this.path(gen))).length > 0) return gen
     }
     return null
@@ -71,7 +70,7 @@ export class Generations {
 
   /** The highest op that created a generation. */
   async lastOp(): Promise<number> {
-    return Math.max(0, ...(await this.#noted()).map(({ meta }) => meta.op))
+    return Math.max(0, ...(await this.#listWithMeta()).map(({ meta }) => meta.op))
   }
 
   /**
@@ -81,7 +80,7 @@ export class Generations {
   async forFirstInstall(draft: GenDraft): Promise<string> {
     const gen = await this.live()
     if (gen === null) return await this.fresh(draft)
-    const meta = (await this.#readable(gen)) ?? unnoted(gen)
+    const meta = (await this.#tryMeta(gen)) ?? legacyMeta(gen)
     const isMigrated = meta.class === 'snapshot' || draft.class === 'snapshot'
     if (meta.schema === draft.schema || !isMigrated) return gen
     throw new OtaError(
@@ -91,10 +90,10 @@ export class Generations {
     )
   }
 
-  /** An empty one of a number that was never used; told again for one op, the one it made. */
+  /** Creates a sealed, empty generation. Idempotent per op. */
   async fresh(draft: GenDraft): Promise<string> {
-    const made = await this.#emptyOf(draft)
-    if (made !== null) return made
+    const existing = await this.#emptyOf(draft)
+    if (existing !== null) return existing
     const gen = await this.make(draft)
     await this.#write(gen, { ...draft, sealed: true, rejected: false })
     return gen
@@ -104,7 +103,7 @@ export class Generations {
   async make(draft: GenDraft): Promise<string> {
     await this.check()
     const gen = `${draft.schema}-${await this.#nextNumber()}`
-    // the note first: a folder without one would pass for state of an earlier version
+    // Metadata first: a folder without it would pass for complete legacy state.
     await this.#write(gen, { ...draft, sealed: false, rejected: false })
     await this.#disk.makeFolder(this.path(gen), 0o700)
     if (this.#user !== null) await giveFolder(this.path(gen), this.#user)
@@ -112,15 +111,15 @@ export class Generations {
     return gen
   }
 
-  /** All of it on disk, bottom-up, the app's own, and only then the note that says so. */
+  /** Syncs and chowns all data, and only then marks it sealed. */
   async seal(gen: string, digest: string | null = null): Promise<void> {
-    await sealTree(this.path(gen), this.#user ?? ourselves())
+    await sealTree(this.path(gen), this.#user ?? rootOwner())
     await this.#disk.chmod(this.path(gen), 0o700)
     await this.#disk.syncFolder(this.folder)
     await this.#change(gen, { sealed: true, digest })
   }
 
-  /** "What was written since the hand-over is never silently discarded." */
+  /** Marks a generation as rolled back from, which protects it from clean-up. */
   async reject(gen: string): Promise<void> {
     await this.#change(gen, { rejected: true })
   }
@@ -139,7 +138,7 @@ export class Generations {
   /** Removes the unused output of an op: incomplete, or a copy of the data that is still in use. */
   async discard(op: number, pointer: Pointer | null): Promise<void> {
     const used = await this.#used(pointer)
-    for (const { gen, meta } of await this.#noted()) {
+    for (const { gen, meta } of await this.#listWithMeta()) {
       if (meta.op !== op || meta.rejected || used.includes(gen)) continue
       const isCopy = meta.from === pointer?.gen && (await this.#exists(meta.from))
       if (isCopy || !meta.sealed) await this.#remove(gen)
@@ -149,7 +148,7 @@ export class Generations {
   /** Removes what was never sealed: left by a crash. */
   async sweep(pointer: Pointer | null = null): Promise<void> {
     const used = await this.#used(pointer)
-    for (const { gen, meta } of await this.#noted()) {
+    for (const { gen, meta } of await this.#listWithMeta()) {
       if (!meta.sealed && !meta.rejected && !used.includes(gen)) await this.#remove(gen)
     }
     await this.#disk.remove(join(this.folder, 'live.tmp'))
@@ -165,16 +164,16 @@ export class Generations {
     }
   }
 
-  /** What was written to and is kept for the operator. */
+  /** The rolled-back generations kept for the operator. */
   async rejected(): Promise<readonly string[]> {
-    return (await this.#noted()).flatMap(({ gen, meta }) => (meta.rejected ? [gen] : []))
+    return (await this.#listWithMeta()).flatMap(({ gen, meta }) => (meta.rejected ? [gen] : []))
   }
 
   /** The generations recorded as migrated into `gen`, directly or in steps, newest first. */
   async #replacedBy(gen: string): Promise<readonly string[]> {
-    const meta = await this.#readable(gen)
+    const meta = await this.#tryMeta(gen)
     if (meta === null || !meta.sealed || meta.from === null) return []
-    const source = await this.#readable(meta.from)
+    const source = await this.#tryMeta(meta.from)
     if (source === null || genNumber(meta.from) >= genNumber(gen)) return []
     const older = await this.#replacedBy(meta.from)
     // A downward migration can drop data, so its source is kept even if it was not marked.
@@ -189,19 +188,19 @@ export class Generations {
     return (await this.#disk.stat(this.path(gen)))?.type === 'folder'
   }
 
-  async #noted(): Promise<readonly { readonly gen: string; readonly meta: GenMeta }[]> {
-    const noted: { gen: string; meta: GenMeta }[] = []
+  async #listWithMeta(): Promise<readonly { readonly gen: string; readonly meta: GenMeta }[]> {
+    const entries: { gen: string; meta: GenMeta }[] = []
     for (const name of await this.#disk.list(this.folder)) {
       const gen = name.replace(/\.meta$/, '')
       if (name === gen || !isGen(gen)) continue
-      const meta = await this.#readable(gen)
-      if (meta !== null) noted.push({ gen, meta })
+      const meta = await this.#tryMeta(gen)
+      if (meta !== null) entries.push({ gen, meta })
     }
-    return noted
+    return entries
   }
 
-  /** What cannot be read says nothing about the state beside it, least of all that it may go. */
-  async #readable(gen: string): Promise<GenMeta | null> {
+  /** Unreadable metadata counts as missing, so it never causes a removal. */
+  async #tryMeta(gen: string): Promise<GenMeta | null> {
     try {
       return await this.metaOf(gen)
     } catch (error) {
@@ -211,17 +210,17 @@ export class Generations {
   }
 
   async #emptyOf(draft: GenDraft): Promise<string | null> {
-    for (const { gen, meta } of await this.#noted()) {
+    for (const { gen, meta } of await this.#listWithMeta()) {
       const isSame = meta.op === draft.op && meta.schema === draft.schema && meta.from === null
-      const isThere = await this.#exists(gen)
-      if (draft.from === null && isSame && meta.sealed && !meta.rejected && isThere) return gen
+      const exists = await this.#exists(gen)
+      if (draft.from === null && isSame && meta.sealed && !meta.rejected && exists) return gen
     }
     return null
   }
 
-  /** The folder before its note, which says that the rest may go; a full disk is no hindrance. */
+  /** Removes the metadata last, since it marks the data as removable. Works on a full disk. */
   async #remove(gen: string): Promise<void> {
-    // Of another user, who may have left a process that writes there: no path of it is followed.
+    // A leftover app process could swap in a symlink, so follow none.
     if (this.#user === null) await this.#disk.remove(this.path(gen))
     else await removeState(this.path(gen))
     await this.#disk.remove(`${this.path(gen)}.meta`)
@@ -229,7 +228,7 @@ export class Generations {
   }
 
   async #change(gen: string, change: Partial<GenMeta>): Promise<void> {
-    const meta = (await this.metaOf(gen)) ?? unnoted(gen)
+    const meta = (await this.metaOf(gen)) ?? legacyMeta(gen)
     await this.#write(gen, { ...meta, ...change })
   }
 
@@ -237,11 +236,11 @@ export class Generations {
     await this.#disk.writeDurable(`${this.path(gen)}.meta`, encodeMeta(meta))
   }
 
-  /** Above every number that is or was here: `last` remembers those that were removed. */
+  /** Never reuses a number: the file `last` covers removed generations. */
   async #nextNumber(): Promise<number> {
     const path = join(this.folder, 'last')
-    const said = await this.#disk.read(path)
-    const last = said === null ? 0 : Number(toText(said).trim())
+    const stored = await this.#disk.read(path)
+    const last = stored === null ? 0 : Number(toText(stored).trim())
     const names = await this.#disk.list(this.folder)
     const seen = names.map((name) => Number(/^\d+-(\d+)/.exec(name)?.[1] ?? 0))
     const next = Math.max(Number.isSafeInteger(last) ? last : 0, ...seen) + 1
@@ -250,14 +249,14 @@ export class Generations {
   }
 }
 
-/** A generation of before the notes: it is whole, and what made it is not known. */
-function unnoted(gen: string): GenMeta {
+/** Defaults for a generation without metadata: complete, and of unknown origin. */
+function legacyMeta(gen: string): GenMeta {
   const schema = Number(gen.split('-')[0])
   return { schema, class: 'none', from: null, op: 0, sealed: true, rejected: false }
 }
 
-/** As root the program that filled it was another user. */
-function ourselves(): Owner | null {
+/** Under root, the jail user wrote the files, so they must be chowned back. */
+function rootOwner(): Owner | null {
   const [uid, gid] = [process.getuid?.(), process.getgid?.()]
   return uid === 0 && gid !== undefined ? { uid, gid } : null
 }

@@ -12,19 +12,19 @@ import { ownNode } from '../jail/own.ts'
 import { judgeHookExit, type HookVerdict } from './exits.ts'
 import { Watch } from './watch.ts'
 
-/** One program of a release, beside the app: it migrates state, or counts what a state holds. */
+/** One run of a release's migration or check hook. */
 export interface HookJob {
   readonly hook: Hook
   readonly tree: string
-  /** What it may look at, and what it may write, each by the variable that names its place. */
+  /** Read-only and writable folders, keyed by the variable that holds their path. */
   readonly reads: Readonly<Record<string, string>>
   readonly writes: Readonly<Record<string, string>>
   /** More variables. */
   readonly env: Readonly<Record<string, string>>
-  /** Whether it owes a file at `OTA_RESULT`. */
+  /** Whether the hook must write a file at `OTA_RESULT`. */
   readonly owesResult: boolean
   readonly limits: Limits
-  /** A folder that is there for this one run. */
+  /** A temporary folder for this run. */
   readonly scratch: string
   readonly signal?: AbortSignal | undefined
 }
@@ -33,9 +33,9 @@ export interface HookOutcome {
   readonly verdict: HookVerdict
   readonly result: Bytes | null
   readonly exitCode?: number | null
-  /** The last it printed, for people. */
+  /** The end of its output. */
   readonly said: string
-  /** It was ended for the room it took or found: see `Watch`. */
+  /** The disk space status; see `DiskGuard`. */
   readonly room: 'enough' | 'over' | 'none'
 }
 
@@ -43,9 +43,8 @@ const RESULT_BYTES = MIB
 const OUTPUT_BYTES = MIB
 
 /**
- * Runs a hook in the jail: no network, the tree and the old state read-only, nothing else of this
- * machine. Its places have the same paths on every machine, so that what it writes does not depend
- * on them.
+ * Runs a hook in the jail, without network and with the tree and old state read-only. Mount points
+ * are the same on every host, so the output cannot depend on them.
  */
 export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<HookOutcome> {
   const result = join(job.scratch, 'result')
@@ -53,17 +52,17 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
     await fs.rm(result, { recursive: true, force: true })
     await fs.mkdir(result, { mode: 0o700 })
   })
-  const names = { ...inside(job.reads), ...inside(job.writes) }
+  const names = { ...pathVariables(job.reads), ...pathVariables(job.writes) }
   const node = await ownNode()
-  const watch = new Watch(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
+  const guard = new Watch(clock, Object.values(job.writes)[0] ?? result, job.limits.disk)
   try {
-    const end = await watch.during(
+    const end = await guard.during(
       async (signal) =>
         await runJailed(jail, {
           argv: job.hook.run,
           cwd: '/app',
-          readOnly: [{ path: job.tree, at: '/app' }, ...placesOf(job.reads), ...node.places],
-          writable: [...placesOf(job.writes), { path: result, at: '/result' }],
+          readOnly: [{ path: job.tree, at: '/app' }, ...toMounts(job.reads), ...node.places],
+          writable: [...toMounts(job.writes), { path: result, at: '/result' }],
           env: new Map(
             Object.entries({
               PATH: node.path,
@@ -82,14 +81,14 @@ export async function runHook(clock: Clock, jail: Jail, job: HookJob): Promise<H
         }),
       job.signal
     )
-    if (end === null) return { verdict: full, result: null, said: '', room: watch.room }
-    return await outcomeOf(job, end, { file: join(result, 'result.json'), room: watch.room })
+    if (end === null) return { verdict: outOfSpace, result: null, said: '', room: guard.room }
+    return await outcomeOf(job, end, { file: join(result, 'result.json'), room: guard.room })
   } finally {
     await fs.rm(result, { recursive: true, force: true })
   }
 }
 
-const full: HookVerdict = { tag: 'failed', number: null, text: 'it was ended for want of room' }
+const outOfSpace: HookVerdict = { tag: 'failed', number: null, text: 'killed for lack of disk space' }
 
 async function outcomeOf(
   job: HookJob,
@@ -107,34 +106,34 @@ async function outcomeOf(
   }
 }
 
-/** The file itself, through no link, and no more than it may hold. */
+/** Null unless it is a regular file within the size limit. */
 async function readResult(path: string): Promise<Bytes | null> {
   const found = await fs.lstat(path).catch(() => null)
   if (found === null || !found.isFile() || found.size > RESULT_BYTES) return null
   return await onDisk('read', path, async () => new Uint8Array(await fs.readFile(path)))
 }
 
-function inside(places: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
-  return Object.fromEntries(Object.keys(places).map((name) => [name, shownAt(name)]))
+function pathVariables(folders: Readonly<Record<string, string>>): Readonly<Record<string, string>> {
+  return Object.fromEntries(Object.keys(folders).map((name) => [name, mountPoint(name)]))
 }
 
-function placesOf(places: Readonly<Record<string, string>>): readonly Place[] {
-  return Object.entries(places).map(([name, path]) => ({ path, at: shownAt(name) }))
+function toMounts(folders: Readonly<Record<string, string>>): readonly Place[] {
+  return Object.entries(folders).map(([name, path]) => ({ path, at: mountPoint(name) }))
 }
 
-/** `OTA_STATE_OLD` is shown at `/state/old`. */
-function shownAt(name: string): string {
+/** `OTA_STATE_OLD` is mounted at `/state/old`. */
+function mountPoint(name: string): string {
   return `/${name.toLowerCase().replace(/^ota_/, '').replaceAll('_', '/')}`
 }
 
-/** Address space of a Node that does nothing is hundreds of MB; a release may ask for more. */
-const LEAST_MEMORY = GIB
+/** Even an idle Node needs hundreds of MB of address space. */
+const MIN_MEMORY = GIB
 const PROCESSES = 256
 
 function limitsOf({ hook, limits }: HookJob): JailLimits {
   return {
     timeMs: hook.timeoutMs,
-    memoryBytes: Math.max(limits.memory ?? 2 * GIB, LEAST_MEMORY),
+    memoryBytes: Math.max(limits.memory ?? 2 * GIB, MIN_MEMORY),
     tmpBytes: 64 * MIB,
     fileBytes: limits.disk ?? 1_024 * GIB,
     outputBytes: OUTPUT_BYTES,

@@ -4,9 +4,8 @@ import { runBounded } from '../bounded.ts'
 import type { FailureInput } from '../diagnostics/failures.ts'
 import { judgeHookExit } from './exits.ts'
 
-/** What a hook that did not do its work said. */
+/** The result of a failed operator hook. Its fields are logged as they are. */
 export interface HookNo {
-  /** `retry`: not now. */
   readonly tag: 'retry' | 'failed'
   readonly text: string
   readonly said: string
@@ -14,8 +13,8 @@ export interface HookNo {
 }
 
 /**
- * Runs the operator's own program, if there is one, with what it is told in its environment and
- * nothing of ours; null: it is done, or there is none. It runs outside the jail, as we do.
+ * Runs the operator's hook outside the jail, with a clean environment. Returns null if it succeeded
+ * or is not configured.
  */
 export async function runLocalHook(
   hooks: LocalHooks,
@@ -32,7 +31,7 @@ export async function runLocalHook(
   })
   const verdict = judgeHookExit(end, hooks.dialect)
   if (verdict.tag === 'done' || verdict.tag === 'absent') return null
-  const text = verdict.tag === 'retry' ? 'it asks for another try later' : verdict.text
+  const text = verdict.tag === 'retry' ? 'asked to be retried later' : verdict.text
   return { tag: verdict.tag, text, said, exitCode: end.exit }
 }
 

@@ -2,7 +2,7 @@ import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import * as json from '../../records/json-format.ts'
 import type { StateRules } from '../../records/ota-json/types.ts'
 
-/** `state/<gen>.meta`: what this node knows of a generation; the app never sees it. */
+/** The content of `state/<gen>.meta`, which the app never sees. */
 export interface GenMeta {
   readonly schema: number
   readonly class: StateRules['class']
@@ -10,11 +10,11 @@ export interface GenMeta {
   readonly from: string | null
   /** The upgrade that made it. */
   readonly op: number
-  /** All of it is on disk; without that it is garbage. */
+  /** All data is on disk. An unsealed generation is garbage. */
   readonly sealed: boolean
-  /** A version that was taken back wrote to it; it goes only by the operator's word. */
+  /** A rolled-back version wrote to it; only the operator removes it. */
   readonly rejected: boolean
-  /** Of what a check found when it was made; absent: it gave no hashes, or nobody checked. */
+  /** Digest of the check result at creation, if the check reported hashes. */
   readonly digest?: string | null
 }
 

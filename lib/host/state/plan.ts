@@ -4,7 +4,7 @@ import type { StateRules } from '../../records/ota-json/types.ts'
 import type { RunSpec } from '../app/runspec.ts'
 import type { HandoverPlan, Insistence } from '../../cutover/state.ts'
 
-/** What a plan is made of; `before` null: a first install. */
+/** `before` is null for a first install. */
 export interface PlanFrom {
   readonly spec: RunSpec
   readonly rules: StateRules
@@ -14,39 +14,39 @@ export interface PlanFrom {
 }
 
 /**
- * What the hand-over to a release needs and how far it can be taken back. Throws `NOT_ELIGIBLE`,
- * with every reason, for a release that may not go on from the state that is here (S50).
+ * Decides how to hand over to a release and how far it can be rolled back. Throws `NOT_ELIGIBLE`,
+ * with all reasons, if it is incompatible with the current state (S50).
  */
 export function planOf({ spec, rules, before, gen }: PlanFrom): HandoverPlan {
-  const faults = before === null ? [] : stateFaults(before, rules)
-  if (faults.length > 0) {
-    throw new OtaError('NOT_ELIGIBLE', `the release cannot follow: ${faults.join('; ')}`, {
-      hint: 'a release in between may go on from here; else its signers must say what goes'
+  const problems = before === null ? [] : stateFaults(before, rules)
+  if (problems.length > 0) {
+    throw new OtaError('NOT_ELIGIBLE', `the release cannot follow: ${problems.join('; ')}`, {
+      hint: 'install an intermediate release, or have the signers declare which data is retired'
     })
   }
-  const changes = before !== null && before.schema !== rules.schema
+  const schemaChanges = before !== null && before.schema !== rules.schema
   const shares = rules.class === 'none' || rules.class === 'external'
   const { warmMs, observeMs, level, split, shadow, phoneHome } = spec
-  const handover = changes && !shares ? 'exclusive' : spec.handover
-  const look = (policy: Insistence): Insistence =>
+  const handover = schemaChanges && !shares ? 'exclusive' : spec.handover
+  const effective = (policy: Insistence): Insistence =>
     before === null && policy !== 'require' ? 'off' : policy
   return {
     gen,
-    // two schemas are never used at once
+    // Two schemas are never in use at once.
     handover,
     warmMs,
     observeMs,
     level,
     split,
-    back: changes && rules.class === 'snapshot' ? wayBack(before.schema, rules) : 'code',
-    transition: changes && rules.class === 'snapshot',
+    back: schemaChanges && rules.class === 'snapshot' ? rollbackKind(before.schema, rules) : 'code',
+    transition: schemaChanges && rules.class === 'snapshot',
     maxPauseMs: before !== null && handover === 'exclusive' ? spec.maxPauseMs : null,
     restarts: true,
-    shadow: look(shadow.policy),
-    phoneHome: look(phoneHome)
+    shadow: effective(shadow.policy),
+    phoneHome: effective(phoneHome)
   }
 }
 
-function wayBack(schema: number, { downTo, lossOk }: StateRules): HandoverPlan['back'] {
+function rollbackKind(schema: number, { downTo, lossOk }: StateRules): HandoverPlan['back'] {
   return downTo.includes(schema) || lossOk ? 'snapshot' : 'none'
 }

@@ -1,3 +1,4 @@
+/** Runs one state migration with its checks before and after. */
 import { lstat, mkdir, rm } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../base/bytes.ts'
@@ -17,34 +18,32 @@ import { digestOf, lostKind, resultFault, type Side } from './account.ts'
 import { runHook, type HookJob, type HookOutcome } from './hook.ts'
 import { freeOf } from './watch.ts'
 
-/** A version as its state is judged by it. */
 export interface Version {
   readonly ota: OtaJson
   readonly tree: string
   readonly limits: Limits
 }
 
-/** From one generation to another; `down`: back to what an earlier version reads. */
+/** `down` marks a migration back to an earlier schema. */
 export interface Way {
   readonly down: boolean
   readonly before: Version
   readonly after: Version
-  /** Nobody writes here while the way is gone, and nothing of it is changed. */
+  /** The source state; it must not change meanwhile and is never modified. */
   readonly old: string
-  /** Empty; what is made. Null: the same state under two versions, nothing is made. */
+  /** The empty target folder; null to run only the checks. */
   readonly made: string | null
-  /** A folder of our own for copies and results; it is removed at the end. */
+  /** A temporary folder, removed at the end. */
   readonly scratch: string
 }
 
 /** How a transition ended; `retry`: a hook asked for another try later. */
 export type WayEnd =
-  /** `digest`: of what the later version counted, as `digestOf` gives it. */
+  /** `digest` summarizes the target version's check result. */
   | { readonly tag: 'done'; readonly digest: string | null }
   | { readonly tag: 'retry' }
   | { readonly tag: 'failed'; readonly reason: Reason; readonly text: string }
 
-/** What a transition needs of its machine. */
 export interface WayTools {
   readonly clock: Clock
   readonly log: Log
@@ -54,34 +53,33 @@ export interface WayTools {
 }
 
 /**
- * One transition of state: the earlier version counts what the old generation holds, the hook makes
- * the new one, the later version counts that, and every durable kind must be accounted for. The old
- * generation is read-only to all of them.
+ * Checks the old state, migrates it, checks the result and verifies that no durable kind was lost.
+ * Every hook sees the old state read-only.
  */
-export async function goWay(tools: WayTools, way: Way): Promise<WayEnd> {
-  const { scratch } = way
+export async function goWay(deps: WayTools, transition: Way): Promise<WayEnd> {
+  const { scratch } = transition
   await onDisk('make folder', scratch, async () => {
     await rm(scratch, { recursive: true, force: true })
     await mkdir(scratch, { recursive: true, mode: 0o700 })
   })
   try {
-    const old = await readable(tools, way)
+    const old = await readableState(deps, transition)
     if (old === null) {
       const isFull = (await freeOf(scratch)) < diskMarginBytes / 2
       const text = 'the state cannot be copied'
       return { tag: 'failed', reason: isFull ? 'disk' : 'unavailable', text }
     }
-    return await new Walker(tools, way, old).go()
+    return await new TransitionRunner(deps, transition, old).go()
   } finally {
     await onDisk('remove', scratch, async () => await rm(scratch, { recursive: true, force: true }))
   }
 }
 
 /**
- * In the jail nobody is root: what belongs to another user is shown there as a copy, which the user
- * of the jail may have. Null: it could not be copied.
+ * A path to the old state that the jail user can read: a copy if another user owns it. Null if the
+ * copy fails.
  */
-async function readable({ jail, log }: WayTools, { old, scratch }: Way): Promise<string | null> {
+async function readableState({ jail, log }: WayTools, { old, scratch }: Way): Promise<string | null> {
   if (process.getuid?.() !== 0) return old
   const { uid } = await onDisk('look at', old, async () => await lstat(old))
   if (uid === Number(jailUser)) return old
@@ -95,76 +93,76 @@ async function readable({ jail, log }: WayTools, { old, scratch }: Way): Promise
   return null
 }
 
-class Walker {
-  readonly #tools: WayTools
-  readonly #way: Way
+class TransitionRunner {
+  readonly #deps: WayTools
+  readonly #transition: Way
   readonly #old: string
 
-  constructor(tools: WayTools, way: Way, old: string) {
-    this.#tools = tools
-    this.#way = way
+  constructor(deps: WayTools, transition: Way, old: string) {
+    this.#deps = deps
+    this.#transition = transition
     this.#old = old
   }
 
   async go(): Promise<WayEnd> {
-    const { before, after, made } = this.#way
-    const counted = await this.#count(before, this.#old, 'before')
-    // where nothing is made, a version that finds fault with its own state may meet its cure
+    const { before, after, made } = this.#transition
+    const counted = await this.#check(before, this.#old, 'before')
+    // Without a migration, a failed first check is tolerated: the new version may be the fix.
     const isBad = counted.tag === 'failed' && counted.reason === 'baseline-bad'
     const uncounted = { tag: 'counted', side: { rules: before.ota.state, found: null } } as const
-    const was = isBad && made === null ? uncounted : counted
-    if (was.tag !== 'counted') return was
+    const oldCheck = isBad && made === null ? uncounted : counted
+    if (oldCheck.tag !== 'counted') return oldCheck
     if (made !== null) {
-      const end = await this.#make(made)
+      const end = await this.#migrate(made)
       if (end.tag !== 'done') return end
     }
-    const is = await this.#count(after, made ?? this.#old, 'after')
-    if (is.tag !== 'counted') return is
-    const mayGo = (name: string): boolean => this.#mayGo(name)
-    const lost = lostKind(was.side, is.side, mayGo)
+    const newCheck = await this.#check(after, made ?? this.#old, 'after')
+    if (newCheck.tag !== 'counted') return newCheck
+    const mayDrop = (name: string): boolean => this.#mayDrop(name)
+    const lost = lostKind(oldCheck.side, newCheck.side, mayDrop)
     if (lost !== null) return this.#failed('kind-lost', lost)
-    return { tag: 'done', digest: digestOf(is.side.found) }
+    return { tag: 'done', digest: digestOf(newCheck.side.found) }
   }
 
-  /** Going back, what only the later version knew stays in the generation that is kept. */
-  #mayGo(name: string): boolean {
-    const { down, after } = this.#way
+  /** In a rollback, kinds that only the newer version knows stay in its retained generation. */
+  #mayDrop(name: string): boolean {
+    const { down, after } = this.#transition
     const { kinds, retired } = after.ota.state
     return down ? !kinds.has(name) : retired.includes(name)
   }
 
-  async #make(made: string): Promise<WayEnd> {
-    const { before, after, down } = this.#way
-    const [owner, hook] = down ? [before, downOf(before)] : [after, after.ota.migrate]
-    if (hook === null) return this.#failed('migrate', 'the version has no program for it')
-    const what = down ? 'migrate.down' : 'migrate'
-    const { verdict, said, result, room } = await this.#run(owner, {
+  async #migrate(made: string): Promise<WayEnd> {
+    const { before, after, down } = this.#transition
+    const [owner, hook] = down ? [before, downHook(before)] : [after, after.ota.migrate]
+    if (hook === null) return this.#failed('migrate', 'the release has no migration command')
+    const label = down ? 'migrate.down' : 'migrate'
+    const { verdict, said: output, result, room } = await this.#runHook(owner, {
       hook,
       reads: { OTA_STATE_OLD: this.#old },
       writes: { OTA_STATE_NEW: made },
       owesResult: true
     })
-    if (room === 'none') return this.#failed('disk', `${what}: the disk is full`)
-    if (room === 'over') return this.#failed('migrate', `${what}: it wrote more than it may`)
+    if (room === 'none') return this.#failed('disk', `${label}: the disk is full`)
+    if (room === 'over') return this.#failed('migrate', `${label}: exceeded the disk limit`)
     if (verdict.tag === 'retry') return { tag: 'retry' }
     if (verdict.tag !== 'done' || result === null) {
-      return this.#failed('migrate', `${what}: ${textOf(verdict)}`, said)
+      return this.#failed('migrate', `${label}: ${textOf(verdict)}`, output)
     }
     const found = readResult(result)
-    if (typeof found === 'string') return this.#failed('migrate', `${what}: ${found}`)
+    if (typeof found === 'string') return this.#failed('migrate', `${label}: ${found}`)
     const [have, need] = [found.schema, after.ota.state.schema]
     if (have === need) return { tag: 'done', digest: null }
-    return this.#failed('migrate', `${what}: it made schema ${have}, need ${need}`)
+    return this.#failed('migrate', `${label}: produced schema ${have}, need ${need}`)
   }
 
-  async #count(
+  async #check(
     version: Version,
     state: string,
     when: 'before' | 'after'
   ): Promise<WayEnd | { readonly tag: 'counted'; readonly side: Side }> {
     const { check, state: rules } = version.ota
     if (check === null) return { tag: 'counted', side: { rules, found: null } }
-    const { verdict, result, said, room } = await this.#run(version, {
+    const { verdict, result, said: output, room } = await this.#runHook(version, {
       hook: check,
       reads: { OTA_STATE_DIR: state },
       writes: {},
@@ -172,40 +170,40 @@ class Walker {
     })
     if (verdict.tag === 'retry') return { tag: 'retry' }
     if (room === 'none') return this.#failed('disk', `check ${when}: the disk is full`)
-    // what the earlier version says of its own state is no fault of the later one (S76)
+    // A failed check of the old version is not the new version's fault (S76).
     const reason = when === 'before' ? 'baseline-bad' : 'check'
     if (verdict.tag !== 'done' || result === null) {
-      return this.#failed(reason, `check ${when}: ${textOf(verdict)}`, said)
+      return this.#failed(reason, `check ${when}: ${textOf(verdict)}`, output)
     }
     const found = readResult(result)
     if (typeof found === 'string') return this.#failed(reason, `check ${when}: ${found}`)
     const side: Side = { rules, found }
-    const fault = resultFault(side)
-    return fault === null ? { tag: 'counted', side } : this.#failed(reason, fault)
+    const problem = resultFault(side)
+    return problem === null ? { tag: 'counted', side } : this.#failed(reason, problem)
   }
 
-  async #run(
+  async #runHook(
     { tree, limits }: Version,
     job: Pick<HookJob, 'hook' | 'reads' | 'writes' | 'owesResult'>
   ): ReturnType<typeof runHook> {
-    const { before, after, scratch } = this.#way
+    const { before, after, scratch } = this.#transition
     const env = {
       OTA_FROM: String(before.ota.state.schema),
       OTA_TO: String(after.ota.state.schema)
     }
-    const { clock, jail } = this.#tools
+    const { clock, jail } = this.#deps
     const outcome = await runHook(clock, jail, { ...job, tree, limits, scratch, env })
-    this.#tools.onHook?.(outcome)
+    this.#deps.onHook?.(outcome)
     return outcome
   }
 
-  #failed(reason: Reason, text: string, said = ''): WayEnd {
-    this.#tools.log('state-not-moved', { reason, text, said })
+  #failed(reason: Reason, text: string, output = ''): WayEnd {
+    this.#deps.log('state-not-moved', { reason, text, said: output })
     return { tag: 'failed', reason, text }
   }
 }
 
-function downOf({ ota }: Version): Hook | null {
+function downHook({ ota }: Version): Hook | null {
   const run = ota.migrate?.down ?? null
   return run === null || ota.migrate === null ? null : { run, timeoutMs: ota.migrate.timeoutMs }
 }

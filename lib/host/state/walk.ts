@@ -1,3 +1,4 @@
+/** Symlink-safe operations on folders that the app can modify concurrently. */
 import { createHash } from 'node:crypto'
 import { constants, type Stats } from 'node:fs'
 import * as fs from 'node:fs/promises'
@@ -7,19 +8,17 @@ import { errnoOf, onDisk } from '../failure.ts'
 
 const { O_DIRECTORY, O_NOFOLLOW, O_NONBLOCK, O_RDONLY } = constants
 
-/** One thing in a folder of the app. */
 export interface Found {
   /** From the top of the walk, "" for the top itself. */
   readonly path: string
-  /** Where it can be reached now, by a folder that is held open: no link on the way is followed. */
+  /** A path through the open parent folder, so that no symlink is followed. */
   readonly at: string
   readonly stats: Stats
 }
 
 /**
- * Visits everything below a folder that an app may write, deepest first and the top last. The app
- * could swap a folder for a link while it is walked, so each one is opened without following and
- * read through what was opened; where the system has no such names (`/proc`), by plain paths.
+ * Visits every entry, children before their folder. The app could swap a folder for a symlink, so
+ * each is opened with `O_NOFOLLOW` and read through `/proc/self/fd` where that exists.
  */
 export async function walkState(
   top: string,
@@ -28,33 +27,33 @@ export async function walkState(
   await onDisk('walk', top, async () => await walk({ real: top, path: '' }, visit))
 }
 
-interface Here {
+interface Position {
   readonly real: string
   readonly path: string
 }
 
 async function walk(
-  { real, path }: Here,
+  { real, path }: Position,
   visit: (found: Found) => Promise<void> | void
 ): Promise<void> {
   const folder = await fs.open(real, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {
-    const held = await heldName(folder.fd, real)
-    for (const name of (await fs.readdir(held)).toSorted()) {
-      const at = join(held, name)
+    const base = await descriptorPath(folder.fd, real)
+    for (const name of (await fs.readdir(base)).toSorted()) {
+      const at = join(base, name)
       const below = path === '' ? name : `${path}/${name}`
-      const stats = await lookAt(at)
+      const stats = await lstatOrNull(at)
       if (stats === null) continue
       if (stats.isDirectory()) await walk({ real: at, path: below }, visit)
       else await visit({ path: below, at, stats })
     }
-    await visit({ path, at: held, stats: await folder.stat() })
+    await visit({ path, at: base, stats: await folder.stat() })
   } finally {
     await folder.close()
   }
 }
 
-async function heldName(fd: number, real: string): Promise<string> {
+async function descriptorPath(fd: number, real: string): Promise<string> {
   const name = `/proc/self/fd/${fd}`
   return await fs.access(name).then(
     () => name,
@@ -62,8 +61,8 @@ async function heldName(fd: number, real: string): Promise<string> {
   )
 }
 
-/** Null for what went meanwhile. */
-async function lookAt(path: string): Promise<Stats | null> {
+/** Null if the entry is gone. */
+async function lstatOrNull(path: string): Promise<Stats | null> {
   try {
     return await fs.lstat(path)
   } catch (error) {
@@ -81,7 +80,7 @@ export async function removeState(top: string): Promise<void> {
 }
 
 async function removeAt(path: string): Promise<void> {
-  const found = await lookAt(path)
+  const found = await lstatOrNull(path)
   if (found === null) return
   if (!found.isDirectory()) {
     await fs.unlink(path)
@@ -89,18 +88,18 @@ async function removeAt(path: string): Promise<void> {
   }
   const folder = await fs.open(path, O_RDONLY | O_DIRECTORY | O_NOFOLLOW)
   try {
-    const held = await heldName(folder.fd, path)
-    for (const name of await fs.readdir(held)) await removeAt(join(held, name))
+    const base = await descriptorPath(folder.fd, path)
+    for (const name of await fs.readdir(base)) await removeAt(join(base, name))
   } finally {
     await folder.close()
   }
   await fs.rmdir(path)
 }
 
-/** What a state takes on disk: bytes as they are read, and entries. */
+/** The total file size and entry count of a state folder. */
 export async function measureState(top: string): Promise<{ bytes: number; entries: number }> {
   const sum = { bytes: 0, entries: 0 }
-  const found = await onDisk('look at', top, async () => await lookAt(top))
+  const found = await onDisk('look at', top, async () => await lstatOrNull(top))
   if (found === null) return sum
   await walkState(top, ({ stats }) => {
     sum.entries += 1
@@ -112,8 +111,8 @@ export async function measureState(top: string): Promise<{ bytes: number; entrie
 const SPECIAL_BITS = 0o6000
 
 /**
- * Makes what a program left durable, bottom-up, and the property of `owner`. Throws `BAD_TREE` for
- * what no state may hold: set-id files, devices, pipes and sockets.
+ * Syncs a tree bottom-up and chowns it to `owner`. Throws `BAD_TREE` for set-id files, devices,
+ * pipes and sockets.
  */
 export async function sealTree(top: string, owner: Owner | null): Promise<void> {
   await walkState(top, async ({ path, at, stats }) => {
@@ -123,7 +122,7 @@ export async function sealTree(top: string, owner: Owner | null): Promise<void> 
     }
     const isPlain = stats.isFile() || stats.isDirectory()
     if (!isPlain || (stats.isFile() && (stats.mode & SPECIAL_BITS) !== 0)) {
-      throw new OtaError('BAD_TREE', `no state may hold "${path}": set-id file or special file`)
+      throw new OtaError('BAD_TREE', `state must not contain "${path}": set-id file or special file`)
     }
     const flags = stats.isDirectory() ? O_RDONLY | O_DIRECTORY : O_RDONLY | O_NOFOLLOW | O_NONBLOCK
     const file = await fs.open(at, flags)
@@ -140,22 +139,21 @@ export async function sealTree(top: string, owner: Owner | null): Promise<void> 
   })
 }
 
-/** Who a file belongs to. */
 export interface Owner {
   readonly uid: number
   readonly gid: number
 }
 
 /** The first path at which two folders differ in kind, mode or content; null: nowhere. */
-export async function firstDifference(one: string, other: string): Promise<string | null> {
-  const [a, b] = [await listing(one), await listing(other)]
+export async function firstDifference(first: string, second: string): Promise<string | null> {
+  const [a, b] = [await listing(first), await listing(second)]
   for (const path of [...new Set([...a.keys(), ...b.keys()])].toSorted()) {
     if (a.get(path) !== b.get(path)) return path
   }
   return null
 }
 
-const PART = 1_048_576
+const CHUNK_BYTES = 1_048_576
 
 async function listing(top: string): Promise<ReadonlyMap<string, string>> {
   const map = new Map<string, string>()
@@ -167,9 +165,9 @@ async function listing(top: string): Promise<ReadonlyMap<string, string>> {
       const hash = createHash('sha256')
       const file = await fs.open(at, O_RDONLY | O_NOFOLLOW | O_NONBLOCK)
       try {
-        const part = new Uint8Array(PART)
+        const part = new Uint8Array(CHUNK_BYTES)
         for (;;) {
-          const { bytesRead } = await file.read(part, 0, PART, null)
+          const { bytesRead } = await file.read(part, 0, CHUNK_BYTES, null)
           if (bytesRead === 0) break
           hash.update(part.subarray(0, bytesRead))
         }

@@ -2,30 +2,30 @@ import { parentPort, Worker, workerData } from 'node:worker_threads'
 import { assert } from '../../base/assert.ts'
 import { OtaError } from '../../base/errors.ts'
 
-/** What the thread says: as often as it likes how far it is, and once what came of it. */
-type Said<W, T> =
+/** A thread sends any number of progress messages and one result. */
+type Message<W, T> =
   { readonly tag: 'word'; readonly word: W } | { readonly tag: 'end'; readonly end: T }
 
 export interface ApartOptions<W> {
-  /** Path of the module that does the work and calls `ownThread`. */
+  /** Path of the worker module, which calls `workerContext`. */
   readonly file: string
-  /** What it is given; it arrives as a copy. */
+  /** The worker's input, passed as a copy. */
   readonly given: unknown
-  /** JavaScript's memory for what is young, in MiB: the more, the seldomer it is cleared out. */
+  /** Size of V8's young generation in MiB; larger means fewer collections. */
   readonly youngMb: number
   readonly signal: AbortSignal
-  readonly heard: (word: W) => void
+  readonly heard: (progress: W) => void
 }
 
 /**
- * Does long work in a thread of its own, so that the loop of the process stays free and memory can
- * be shared out for that work. Null if the signal ended it; throws `INTERNAL` if it broke.
+ * Runs long work in a worker thread with its own heap settings. Returns null if aborted, and throws
+ * `INTERNAL` if the thread fails.
  */
 export async function runApart<W, T>(options: ApartOptions<W>): Promise<T | null> {
-  const { file, given, youngMb, signal, heard } = options
+  const { file, given: input, youngMb, signal, heard: onProgress } = options
   if (signal.aborted) return null
   const worker = new Worker(file, {
-    workerData: given,
+    workerData: input,
     resourceLimits: { maxYoungGenerationSizeMb: youngMb },
     stdin: false
   })
@@ -33,15 +33,15 @@ export async function runApart<W, T>(options: ApartOptions<W>): Promise<T | null
   try {
     return await new Promise<T | null>((resolve, reject) => {
       signal.addEventListener('abort', () => resolve(null), { signal: listening.signal })
-      worker.on('message', (said: Said<W, T>) => {
-        if (said.tag === 'end') resolve(said.end)
-        else heard(said.word)
+      worker.on('message', (message: Message<W, T>) => {
+        if (message.tag === 'end') resolve(message.end)
+        else onProgress(message.word)
       })
-      const hint = 'it may have got no memory'
-      const broken = (cause?: unknown) =>
-        reject(new OtaError('INTERNAL', 'the work in a thread broke', { hint, cause }))
-      worker.once('error', broken)
-      worker.once('exit', () => broken())
+      const hint = 'it may have run out of memory'
+      const fail = (cause?: unknown) =>
+        reject(new OtaError('INTERNAL', 'a worker thread failed', { hint, cause }))
+      worker.once('error', fail)
+      worker.once('exit', () => fail())
     })
   } finally {
     listening.abort()
@@ -49,20 +49,20 @@ export async function runApart<W, T>(options: ApartOptions<W>): Promise<T | null
   }
 }
 
-/** The side of the thread: what it was given, and how it says what. */
+/** The worker's side: its input and the functions to report back. */
 export interface OwnThread {
   readonly given: unknown
-  readonly say: (word: unknown) => void
+  readonly say: (progress: unknown) => void
   readonly end: (end: unknown) => void
 }
 
 export function ownThread(): OwnThread {
   const port = parentPort
-  assert(port !== null, 'this is a thread')
-  const tell = (said: Said<unknown, unknown>): void => port.postMessage(said)
+  assert(port !== null, 'running in a worker thread')
+  const post = (message: Message<unknown, unknown>): void => port.postMessage(message)
   return {
     given: workerData,
-    say: (word) => tell({ tag: 'word', word }),
-    end: (end) => tell({ tag: 'end', end })
+    say: (progress) => post({ tag: 'word', word: progress }),
+    end: (end) => post({ tag: 'end', end })
   }
 }

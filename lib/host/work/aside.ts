@@ -9,45 +9,45 @@ import type { Pack } from '../../artifact/pack.ts'
 import { workHere, type TreeWork } from '../../artifact/work.ts'
 import type { Ask, Fault, Job, OwnerWord, PackFound, ThreadWord } from './words.ts'
 
-/** Trees up to here are done before a thread has started. */
+/** A tree up to this size takes less time than starting a thread. */
 const smallBytes = 4 * MIB
-/** Of JavaScript's own memory; contents lie outside of it, in buffers of bounded size. */
+/** JavaScript heap limits. File contents are in bounded buffers outside the heap. */
 const heap = { maxOldGenerationSizeMb: 192, maxYoungGenerationSizeMb: 8 }
 
 export interface AsideOptions {
-  /** Trees up to so many bytes are done in the loop; 4 MiB unless told. */
+  /** Trees up to this size are processed on the main thread; 4 MiB by default. */
   readonly smallBytes?: number
 }
 
 /**
- * Work on trees in a thread of its own, one for each piece of work, at the lowest priority: its
- * memory is gone when it is over. What is asked back, as blocks, comes from this loop.
+ * Packs and unpacks trees in a low-priority thread per job, whose memory is freed afterwards. The
+ * main thread supplies the blocks that it requests.
  */
 export function workAside(disk: Disk, options: AsideOptions = {}): TreeWork {
-  const here = workHere(disk)
+  const inline = workHere(disk)
   const isSmall = (bytes: number): boolean => bytes <= (options.smallBytes ?? smallBytes)
   return {
-    unpackTree: async (order) => {
-      const { artifact, into, reuse, readBlock, onNeed, signal } = order
-      if (isSmall(artifact.bytes)) return await here.unpackTree(order)
-      const answer = async (ask: Ask): Promise<Bytes | null> => {
-        if (ask.tag === 'block') return await readBlock(ask.index)
-        if (ask.tag === 'need') await onNeed?.(ask.blocks)
+    unpackTree: async (job) => {
+      const { artifact, into, reuse, readBlock, onNeed, signal } = job
+      if (isSmall(artifact.bytes)) return await inline.unpackTree(job)
+      const handler = async (request: Ask): Promise<Bytes | null> => {
+        if (request.tag === 'block') return await readBlock(request.index)
+        if (request.tag === 'need') await onNeed?.(request.blocks)
         return null
       }
-      const thread = new Thread({ do: 'tree', artifact, into, reuse }, answer)
+      const thread = new Thread({ do: 'tree', artifact, into, reuse }, handler)
       await thread.over(signal)
     },
-    unpackPatch: async (order) => {
-      const { artifact, into, from, patch, signal } = order
-      if (isSmall(artifact.bytes)) return await here.unpackPatch(order)
-      const answer = async (ask: Ask): Promise<Bytes | null> =>
-        ask.tag === 'patch' ? await patch.read(ask.offset, ask.size) : null
-      const thread = new Thread({ do: 'patch', artifact, into, from, size: patch.size }, answer)
+    unpackPatch: async (job) => {
+      const { artifact, into, from, patch, signal } = job
+      if (isSmall(artifact.bytes)) return await inline.unpackPatch(job)
+      const handler = async (request: Ask): Promise<Bytes | null> =>
+        request.tag === 'patch' ? await patch.read(request.offset, request.size) : null
+      const thread = new Thread({ do: 'patch', artifact, into, from, size: patch.size }, handler)
       await thread.over(signal)
     },
     packed: async (tree, use) => {
-      if (isSmall(tree.bytes)) return await here.packed(tree, use)
+      if (isSmall(tree.bytes)) return await inline.packed(tree, use)
       const { folder, platform } = tree
       const thread = new Thread({ do: 'pack', folder, platform }, () => Promise.resolve(null))
       try {
@@ -60,42 +60,42 @@ export function workAside(disk: Disk, options: AsideOptions = {}): TreeWork {
   }
 }
 
-type Answer = (ask: Ask) => Promise<Bytes | null>
+type RequestHandler = (request: Ask) => Promise<Bytes | null>
 
 interface Waiting {
   readonly tag: ThreadWord['tag']
-  readonly give: (word: ThreadWord) => void
+  readonly give: (message: ThreadWord) => void
   readonly fail: (error: unknown) => void
 }
 
 class Thread {
   readonly #worker: Worker
-  readonly #answer: Answer
+  readonly #handler: RequestHandler
   readonly #ended: Promise<void>
   #waiting: Waiting | null = null
   #early: ThreadWord | null = null
   #failed: { readonly error: unknown } | null = null
-  /** What this side threw when it was asked. */
-  #own: { readonly error: unknown } | null = null
+  /** The error raised on this side by a request or an abort. */
+  #localError: { readonly error: unknown } | null = null
 
-  constructor(job: Job, answer: Answer) {
-    this.#answer = answer
+  constructor(job: Job, handler: RequestHandler) {
+    this.#handler = handler
     this.#worker = new Worker(join(import.meta.dirname, 'thread.js'), {
       workerData: job,
       resourceLimits: heap,
       stdin: false
     })
     this.#ended = new Promise((resolve) => this.#worker.once('exit', () => resolve()))
-    this.#worker.on('message', (word: ThreadWord) => this.#hear(word))
-    this.#worker.once('error', (cause) => this.#fail(broken('the work on a tree broke', cause)))
-    this.#worker.once('exit', () => this.#fail(broken('the work on a tree ended early')))
+    this.#worker.on('message', (message: ThreadWord) => this.#onMessage(message))
+    this.#worker.once('error', (cause) => this.#fail(workerError('the tree worker failed', cause)))
+    this.#worker.once('exit', () => this.#fail(workerError('the tree worker exited early')))
   }
 
-  /** Waits until the work is done; what it threw, or the reason of the signal. */
+  /** Waits for the job. Throws its error or the abort reason. */
   async over(signal: AbortSignal | undefined): Promise<void> {
     const abort = (): void => {
-      this.#own ??= { error: signal?.reason }
-      this.#say({ tag: 'abort' })
+      this.#localError ??= { error: signal?.reason }
+      this.#send({ tag: 'abort' })
     }
     if (signal?.aborted === true) abort()
     signal?.addEventListener('abort', abort, { once: true })
@@ -108,19 +108,19 @@ class Thread {
   }
 
   async packed(): Promise<PackFound> {
-    const word = await this.#next('packed')
-    assert(word.tag === 'packed', 'a thread that packs says so')
-    return word.pack
+    const message = await this.#next('packed')
+    assert(message.tag === 'packed', 'a pack job reports its pack')
+    return message.pack
   }
 
-  /** Made once, in order. */
+  /** Can be iterated only once. */
   async *blocks(): AsyncGenerator<Bytes> {
     for (;;) {
-      this.#say({ tag: 'next' })
-      const word = await this.#next('block')
-      assert(word.tag === 'block', 'a block was asked for')
-      if (word.bytes === null) return
-      yield word.bytes
+      this.#send({ tag: 'next' })
+      const message = await this.#next('block')
+      assert(message.tag === 'block', 'a block was asked for')
+      if (message.bytes === null) return
+      yield message.bytes
     }
   }
 
@@ -139,32 +139,32 @@ class Thread {
     })
   }
 
-  #hear(word: ThreadWord): void {
-    if (word.tag === 'ask') this.#reply(word.number, word.ask)
-    else if (word.tag === 'failed') this.#fail(this.#errorOf(word.fault))
-    else if (this.#waiting === null) this.#early = word
+  #onMessage(message: ThreadWord): void {
+    if (message.tag === 'ask') this.#reply(message.number, message.ask)
+    else if (message.tag === 'failed') this.#fail(this.#errorOf(message.fault))
+    else if (this.#waiting === null) this.#early = message
     else {
       const { give } = this.#waiting
       this.#waiting = null
-      give(word)
+      give(message)
     }
   }
 
-  #reply(number: number, ask: Ask): void {
-    this.#answer(ask)
+  #reply(number: number, request: Ask): void {
+    this.#handler(request)
       .then((bytes) => {
-        // a view into a larger buffer would travel with all of it
-        this.#say({ tag: 'answer', number, bytes: bytes === null ? null : copy(bytes) })
+        // Copy, because transferring a view would transfer its whole buffer.
+        this.#send({ tag: 'answer', number, bytes: bytes === null ? null : copy(bytes) })
       })
       .catch((error: unknown) => {
-        this.#own ??= { error }
-        this.#say({ tag: 'refusal', number })
+        this.#localError ??= { error }
+        this.#send({ tag: 'refusal', number })
       })
   }
 
-  #say(word: OwnerWord): void {
-    const bytes = word.tag === 'answer' ? word.bytes : null
-    this.#worker.postMessage(word, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
+  #send(message: OwnerWord): void {
+    const bytes = message.tag === 'answer' ? message.bytes : null
+    this.#worker.postMessage(message, bytes === null ? [] : [bytes.buffer as ArrayBuffer])
   }
 
   #fail(error: unknown): void {
@@ -175,13 +175,13 @@ class Thread {
 
   #errorOf(fault: Fault): unknown {
     if (fault.tag === 'broken') return new Error(fault.text)
-    if (fault.tag === 'yours') return this.#own?.error ?? broken('the work on a tree was ended')
+    if (fault.tag === 'yours') return this.#localError?.error ?? workerError('the tree worker was aborted')
     const { code, message, hint, facts } = fault
     return new OtaError(code, message, { ...(hint !== null && { hint }), facts })
   }
 }
 
-function broken(text: string, cause?: unknown): OtaError {
-  const hint = 'it may have got no memory: it is tried again'
+function workerError(text: string, cause?: unknown): OtaError {
+  const hint = 'it may have run out of memory; the job will be retried'
   return new OtaError('INTERNAL', text, { hint, cause })
 }

@@ -1,22 +1,22 @@
 import { totalmem } from 'node:os'
 import { GIB } from '../../base/units.ts'
 
-/** Bits of the decoder window that every machine grants (16 MiB), and of the largest (128 MiB). */
-const usual = 24
-const large = 27
+/** Window sizes in bits: 16 MiB is always allowed, 128 MiB is the maximum. */
+const defaultBits = 24
+const largeBits = 27
 /** A large window takes 128 MiB, beside up to two of the format's windows of 128 MiB. */
 const largeFrom = 2 * GIB
 
 /**
- * The largest decoder window that this machine grants: by its memory, or by the bound of the group
- * it runs in where that is less. `memoryBytes` is for tests.
+ * The largest decoder window allowed by the host's memory or cgroup limit. `memoryBytes` is for
+ * tests.
  */
-export function windowBits(memoryBytes = memoryHere()): 24 | 27 {
-  return memoryBytes >= largeFrom ? large : usual
+export function windowBits(memoryBytes = availableMemory()): 24 | 27 {
+  return memoryBytes >= largeFrom ? largeBits : defaultBits
 }
 
-function memoryHere(): number {
-  const bound = process.constrainedMemory()
-  // 0, or more than there is: no bound
-  return bound > 0 ? Math.min(bound, totalmem()) : totalmem()
+function availableMemory(): number {
+  const limit = process.constrainedMemory()
+  // Without a limit the value is 0 or larger than physical memory.
+  return limit > 0 ? Math.min(limit, totalmem()) : totalmem()
 }

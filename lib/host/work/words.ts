@@ -1,3 +1,4 @@
+/** Messages between the main thread and a tree worker. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import type { Facts } from '../../base/errors.ts'
@@ -5,7 +6,6 @@ import type { Pack } from '../../artifact/pack.ts'
 import type { PatchOptions } from '../../artifact/unpack-patch.ts'
 import type { UnpackOptions } from '../../artifact/unpack.ts'
 
-/** What a thread is started for. */
 export type Job =
   | ({ readonly do: 'tree' } & Pick<UnpackOptions, 'artifact' | 'into' | 'reuse'>)
   | ({ readonly do: 'patch'; readonly size: number } & Pick<
@@ -14,7 +14,7 @@ export type Job =
     >)
   | { readonly do: 'pack'; readonly folder: string; readonly platform: string }
 
-/** What the thread asks of whoever started it; each is answered by its number. */
+/** A request from the worker, answered by number. */
 export type Ask =
   | { readonly tag: 'block'; readonly index: number }
   | { readonly tag: 'need'; readonly blocks: readonly number[] }
@@ -34,14 +34,13 @@ export type ThreadWord =
 /** To the thread. */
 export type OwnerWord =
   | { readonly tag: 'answer'; readonly number: number; readonly bytes: Bytes | null }
-  /** What was asked for cannot be had: the owner keeps why. */
+  /** The request failed; the main thread keeps the error. */
   | { readonly tag: 'refusal'; readonly number: number }
   | { readonly tag: 'next' }
   | { readonly tag: 'abort' }
 
-/** An error as it travels. */
 export type Fault =
-  /** The one that the owner gave in answer, or its signal. */
+  /** Caused by the main thread's refusal or abort. */
   | { readonly tag: 'yours' }
   | {
       readonly tag: 'ours'
@@ -50,5 +49,5 @@ export type Fault =
       readonly hint: string | null
       readonly facts: Facts
     }
-  /** No error of the outside: a broken invariant. */
+  /** An unexpected error. */
   | { readonly tag: 'broken'; readonly text: string }

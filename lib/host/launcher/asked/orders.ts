@@ -15,7 +15,7 @@ export function slotOf(value: unknown): 'a' | 'b' {
 
 export function textOf(request: Request, key: string): string {
   const value = request[key]
-  if (typeof value !== 'string') throw new Error(`no ${key}`)
+  if (typeof value !== 'string') throw new Error(`missing ${key}`)
   return value
 }
 
@@ -97,7 +97,7 @@ function passOf(value: unknown): Passing {
       const fields = fieldsOf(one, 'socket')
       const spares = Number(fields['spares'] ?? 0)
       if (!(Number.isInteger(spares) && spares >= 0 && spares <= spareMax)) {
-        throw new Error('no number of spares')
+        throw new Error('invalid number of spares')
       }
       return { name: textOf(fields, 'name'), spares }
     }),
@@ -116,7 +116,7 @@ function countOf(value: unknown): number | null {
 
 /** Throws if `value` is not an object. */
 export function fieldsOf(value: unknown, what: string): Request {
-  if (typeof value !== 'object' || value === null) throw new Error(`no ${what}`)
+  if (typeof value !== 'object' || value === null) throw new Error(`missing ${what}`)
   return Object.fromEntries(Object.entries(value))
 }
 

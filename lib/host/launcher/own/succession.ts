@@ -149,7 +149,7 @@ export class Succession {
       case 'manners':
         return {}
       default:
-        throw new Error(`a daemon is not told to ${verb}`)
+        throw new Error(`unsupported command for a daemon: ${verb}`)
     }
   }
 
