@@ -206,7 +206,7 @@ test(
     t.alike([status.quarantine[0]?.why, status.quarantine[0]?.code], ['own', 'BUILD_MISMATCH'])
     t.is(status.running, null, 'nothing of it runs')
     const said = readFileSync(join(wary.home, 'node.log'), 'utf8')
-    t.ok(/the build gives tree [0-9a-f]{64}, signed is [0-9a-f]{64}/.test(said), 'both digests')
+    t.ok(/the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(said), 'both digests')
   }
 )
 

@@ -111,8 +111,8 @@ export class Processes {
 
   /** Tracks a process started by an earlier daemon. */
   #track(name: SlotName, slot: SlotView, spec: RunSpec): void {
-    const word = slot.word ?? silence
-    this.#running[name] = newRunning(spec, slot.gen, { word, waits: !slot.live })
+    const report = slot.word ?? silence
+    this.#running[name] = newRunning(spec, slot.gen, { word: report, waits: !slot.live })
     if (slot.status === 'up') this.#probe(name, slot.ports)
     if (slot.pid !== null) this.#monitorMemory(name, slot.pid)
   }

@@ -70,17 +70,17 @@ export function rollbackGraceOf(running: Running | null): number {
 export function newRunning(
   spec: RunSpec,
   gen: string,
-  { word = silence, waits }: { readonly word?: Word; readonly waits: boolean }
+  { word: report = silence, waits }: { readonly word?: Word; readonly waits: boolean }
 ): Running {
   const app: Running = {
     spec,
     gen,
-    word,
+    word: report,
     waits,
     prober: null,
     appetite: null,
     burden: null,
-    isPrimary: isPrimary(spec, word),
+    isPrimary: isPrimary(spec, report),
     awaited: null,
     isHealthy: () => app.prober?.isHealthy === true
   }
@@ -93,13 +93,13 @@ export function isPrimary(spec: RunSpec, { state }: Word): boolean {
 }
 
 export function gateOf(running: Running): Gate {
-  const { spec, word, waits, isPrimary: isOpen } = running
-  const isLoading = word.state === null || word.state === 'idle' || word.state === 'synced'
+  const { spec, word: report, waits, isPrimary: isOpen } = running
+  const isLoading = report.state === null || report.state === 'idle' || report.state === 'synced'
   // Activation has its own timeout and does not make a healthy process unhealthy.
   const mayLoad = waits || running.isHealthy()
-  const isReady = spec.level < 2 || (word.ready && (mayLoad || !isLoading))
+  const isReady = spec.level < 2 || (report.ready && (mayLoad || !isLoading))
   const passes = spec.passes && spec.level === 1 ? sharedSocketPasses : 1
-  return { isReady, isBad: word.bad !== null, isOpen: isOpen || !spec.passes, looks: passes }
+  return { isReady, isBad: report.bad !== null, isOpen: isOpen || !spec.passes, looks: passes }
 }
 
 /** Replaces a wildcard host with loopback. */

@@ -12,6 +12,7 @@ import { judgeShadow, type Judged } from './judge.ts'
 import type { RehearsalOptions } from './rehearsal.ts'
 import { readShadowReport } from './report.ts'
 import { runShadow, skippedShadow, type ShadowEnd } from './run.ts'
+import type { Staging } from './stage.ts'
 import { stateFor, type Shown } from './state.ts'
 
 export interface ShadowResult {
@@ -74,7 +75,7 @@ export class ShadowRunner {
     return { end, judged: judgeShadow(end, { ...rules, baseline }), shown: prepared }
   }
 
-  /** Observes the running version on state of its own; the window must cover the candidate's run. */
+  /** Observes the running version on its own state; the window must cover the candidate's run. */
   async #baseline(release: string, windowMs: number, writable: boolean): Promise<ShadowEnd> {
     const { disk, home, log } = this.#deps
     log('shadow-baseline', { op: this.#command.op, release })
@@ -122,7 +123,7 @@ export class ShadowRunner {
       await disk.remove(decoy.path)
       await layBait(places.state, decoy.path)
     }
-    const staging = {
+    const staging: Staging = {
       spec,
       gen,
       tree: places.tree,
