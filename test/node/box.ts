@@ -1,3 +1,4 @@
+/** Runs a real node in memory, with a fake deployer, store and network. */
 import { Authority } from '../../lib/authority/authority.ts'
 import { unreachable } from '../../lib/base/assert.ts'
 import type { Bytes } from '../../lib/base/bytes.ts'
@@ -32,8 +33,8 @@ type Wire = NodeParts['wire']
 const noTraffic = { connections: 0, open: 0, lost: 0 }
 
 /**
- * A machine at the port: its journal, its pointer and its processes live as long as this value, the
- * node above it comes and goes. Every deed is written down in `deeds`, in order.
+ * A fake deployer whose journal, pointer and processes outlive node restarts. It records every call
+ * in `actions`, in order.
  */
 export class FakeMachine implements Machine {
   readonly home: Home
@@ -44,36 +45,36 @@ export class FakeMachine implements Machine {
   slots: Record<SlotName, State['slots']['a']> = { a: null, b: null }
   routed: SlotName | null = null
   recovered: Step
-  /** Called with the lines before they are durable; may throw what a disk throws. */
+  /** Called before lines are appended; may throw to simulate a disk error. */
   beforeAppend: (lines: readonly JournalDraft[]) => void | Promise<void> = () => {}
   /** Releases that exit as soon as they are started. */
   readonly broken = new Set<string>()
-  /** Releases whose files are not what was signed any more. */
+  /** Releases whose files no longer match the signed tree. */
   readonly changed = new Set<string>()
-  /** Releases that ask for what this machine does not have. */
+  /** Releases whose requirements this machine does not meet. */
   readonly unfit = new Set<string>()
   #listener: ((event: Event) => void) | null = null
-  #early: Event[] = []
+  #buffered: Event[] = []
 
-  /** What releases ask of their hand-over, where it is not the usual. */
+  /** Overrides for the default handover plan. */
   plan: Partial<HandoverPlan> = {}
-  /** What a start takes in a rehearsal. */
+  /** The start time that a rehearsal reports. */
   startMs = 0
 
-  constructor(disk: MemoryDisk, deeds: string[]) {
+  constructor(disk: MemoryDisk, actions: string[]) {
     this.home = new Home(disk, 'home')
-    this.deeds = deeds
+    this.deeds = actions
     this.recovered = this.recover(true)
   }
 
-  /** What a daemon finds that starts now; `alive`: the processes lived on. */
+  /** Runs startup recovery. If `alive`, app processes survived. */
   recover(alive: boolean): Step {
     if (!alive) {
       this.slots = { a: null, b: null }
       this.routed = null
     }
     this.#listener = null
-    this.#early = []
+    this.#buffered = []
     const { lines, pointer, slots, routed } = this
     const found: Found = { lines, fault: null, pointer, slots, routed, alive }
     this.recovered = recover(found, testNowMs)
@@ -85,15 +86,15 @@ export class FakeMachine implements Machine {
     return this.lines.reduce(applyLine, emptyState)
   }
 
-  /** Something that happened to a process. */
+  /** Emits a process event, buffering it until there is a listener. */
   tell(event: Event): void {
-    if (this.#listener === null) this.#early.push(event)
+    if (this.#listener === null) this.#buffered.push(event)
     else this.#listener(event)
   }
 
   onEvent(listener: (event: Event) => void): void {
     this.#listener = listener
-    for (const event of this.#early.splice(0)) listener(event)
+    for (const event of this.#buffered.splice(0)) listener(event)
   }
 
   async append(
@@ -115,7 +116,7 @@ export class FakeMachine implements Machine {
 
   perform(command: Command): boolean {
     this.deeds.push(`do ${command.tag}`)
-    for (const event of this.#answers(command)) this.tell(event)
+    for (const event of this.#respond(command)) this.tell(event)
     return !['fetch', 'confirm', 'report', 'alarm'].includes(command.tag)
   }
 
@@ -125,7 +126,7 @@ export class FakeMachine implements Machine {
     return Promise.resolve({ ...plain, slots: { a: null, b: null }, traffic, refused: 0 })
   }
 
-  #answers(command: Command): readonly Event[] {
+  #respond(command: Command): readonly Event[] {
     switch (command.tag) {
       case 'preflight':
         return [{ tag: 'preflighted', op: command.op }]
@@ -137,8 +138,8 @@ export class FakeMachine implements Machine {
         const { op, release } = command
         if (this.unfit.has(release)) return [{ tag: 'failed', op, reason: 'not-eligible' }]
         const times = { warmMs: 60_000, observeMs: 600_000 }
-        const usual = { ...plainPlan, gen: '0-1', handover: 'overlap' as const, ...times }
-        const plan = { ...usual, ...this.plan }
+        const defaults = { ...plainPlan, gen: '0-1', handover: 'overlap' as const, ...times }
+        const plan = { ...defaults, ...this.plan }
         return [{ tag: 'prepared', op: command.op, plan }]
       }
       case 'start': {
@@ -187,7 +188,7 @@ export class FakeMachine implements Machine {
   }
 }
 
-/** The network at the port: nobody is there unless told. */
+/** A fake gossip network, without peers by default. */
 export class FakeWire implements Wire {
   readonly deeds: string[]
   readonly published: Bytes[] = []
@@ -199,13 +200,13 @@ export class FakeWire implements Wire {
   readonly #pool: Pool
   readonly #clock: SimClock
 
-  constructor(deeds: string[], pool: Pool, clock: SimClock) {
-    this.deeds = deeds
+  constructor(actions: string[], pool: Pool, clock: SimClock) {
+    this.deeds = actions
     this.#pool = pool
     this.#clock = clock
   }
 
-  /** What a node says counts for itself first. */
+  /** Published evidence also enters the node's own pool. */
   publish(bytes: Bytes): ReturnType<Wire['publish']> {
     this.published.push(bytes)
     this.deeds.push('publish')
@@ -254,7 +255,7 @@ export interface Told {
   readonly facts: Facts
 }
 
-/** All that microtasks do; disks in memory and fakes need nothing else. */
+/** Flushes microtasks, which is all that the fakes and the in-memory disk need. */
 export async function settle(): Promise<void> {
   await new Promise<void>((resolve) => setImmediate(resolve))
 }
@@ -262,15 +263,15 @@ export async function settle(): Promise<void> {
 export interface BoxOptions {
   readonly before?: Box | null
   readonly level?: NodeOptions['level']
-  /** What its operator set beside the level. */
+  /** Other node options. */
   readonly wants?: Partial<NodeOptions>
-  /** What releases support, and what counters say. */
+  /** Source of supported eras and app counters. */
   readonly eras?: EraPorts
-  /** When it starts, unix ms. */
+  /** Start time in Unix milliseconds. */
   readonly startMs?: number
 }
 
-/** One whole node in a box: real conductor, intake and evidence, fakes at the ports. */
+/** A real node, authority and evidence pool, with fake I/O and a simulated clock. */
 export class Box {
   readonly network: TestNetwork
   readonly disk: MemoryDisk
@@ -287,8 +288,8 @@ export class Box {
 
   private constructor(
     network: TestNetwork,
-    kept: { readonly disk: MemoryDisk; readonly machine: FakeMachine },
-    parts: {
+    durable: { readonly disk: MemoryDisk; readonly machine: FakeMachine },
+    deps: {
       readonly authority: Authority
       readonly said: Said
       readonly options: NodeOptions
@@ -296,13 +297,13 @@ export class Box {
       readonly startMs: number
     }
   ) {
-    this.clock = new SimClock(parts.startMs)
+    this.clock = new SimClock(deps.startMs)
     this.network = network
-    this.disk = kept.disk
-    this.machine = kept.machine
-    this.deeds = kept.machine.deeds
-    this.authority = parts.authority
-    const pool = (this.pool = new Pool(parts.authority.believed))
+    this.disk = durable.disk
+    this.machine = durable.machine
+    this.deeds = durable.machine.deeds
+    this.authority = deps.authority
+    const pool = (this.pool = new Pool(deps.authority.believed))
     this.wire = new FakeWire(this.deeds, pool, this.clock)
     const { clock, disk, machine, store, authority } = this
     this.node = new Node(
@@ -310,20 +311,22 @@ export class Box {
       {
         authority,
         pool,
-        said: parts.said,
+        said: deps.said,
         machine,
         store,
         wire: this.wire,
         verify: async (name) =>
           await Promise.resolve(machine.changed.has(name) ? 'tree-rule' : null),
-        ...(parts.eras === undefined ? {} : { eras: parts.eras })
+        ...(deps.eras === undefined ? {} : { eras: deps.eras })
       },
-      parts.options,
+      deps.options,
       (error) => this.failures.push(error)
     )
   }
 
-  /** A node that runs and takes part; the disk and the machine are those of `before`, if any. */
+  /**
+   * Opens a node. With `before`, it reuses that harness's disk and deployer, as after a restart.
+   */
   static async open(
     network: TestNetwork,
     { before = null, level = 'auto', wants = {}, eras, startMs = testNowMs }: BoxOptions = {}
@@ -353,19 +356,19 @@ export class Box {
       pids: { daemon: 2, launcher: 1 },
       ...wants
     }
-    const box = new Box(network, { disk, machine }, { authority, said, options, eras, startMs })
-    await box.node.ready()
-    return box
+    const harness = new Box(network, { disk, machine }, { authority, said, options, eras, startMs })
+    await harness.node.ready()
+    return harness
   }
 
-  /** Statements reach this node, one after the other; the verdict of the last. */
+  /** Delivers statements in order and returns the last verdict. */
   async take(...statements: readonly Statement[]): Promise<Verdict | null> {
     let verdict: Verdict | null = null
-    for (const one of statements) verdict = await this.authority.intake(wire(one), 'test')
+    for (const statement of statements) verdict = await this.authority.intake(wire(statement), 'test')
     return verdict
   }
 
-  /** Lets time pass, and everything happen that is due. */
+  /** Advances the clock, running everything that becomes due. */
   async run(ms: number): Promise<void> {
     const endMs = this.clock.wallMs() + ms
     await settle()

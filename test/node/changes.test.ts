@@ -1,4 +1,4 @@
-// What the conductor tells: the alarms of the upgrade machine and what a decision changed.
+// Events that a node publishes for cutover alarms and for changes between decisions.
 import test from 'brittle'
 import { HOUR } from '../../lib/base/units.ts'
 import type { Command } from '../../lib/cutover/commands.ts'
@@ -10,19 +10,19 @@ import { upgrade } from '../cutover/upgrades.ts'
 import { releaseA, World as Machine } from '../cutover/world.ts'
 import { World } from '../rollout/world.ts'
 
-/** Codes of the alarms that a machine on paper asked for. */
+/** Codes of the alarms raised on a simulated host. */
 function alarms({ done }: Machine): readonly string[] {
-  const asked = done.filter(
+  const raised = done.filter(
     (command): command is Extract<Command, { tag: 'alarm' }> => command.tag === 'alarm'
   )
-  return asked.map(alarmCode)
+  return raised.map(alarmCode)
 }
 
 function events(from: Decision | null, to: Decision): readonly unknown[][] {
   return changesOf(from, to).map(({ event, facts }) => [event, facts['release']])
 }
 
-test('a failed first install has no way back, and an operator is told by code', (t) => {
+test('a failed first install raises TAKE_BACK_FAILED', (t) => {
   const machine = new Machine()
   upgrade(machine, releaseA)
   t.alike(alarms(machine), [])
@@ -30,7 +30,7 @@ test('a failed first install has no way back, and an operator is told by code', 
   t.alike(alarms(machine), ['TAKE_BACK_FAILED'])
 })
 
-test('a release that must go and has nothing to go to is kept, and told by code', (t) => {
+test('an undo without a rollback target raises NOTHING_PERMITTED', (t) => {
   const machine = new Machine()
   upgrade(machine, releaseA)
   machine.pass(HOUR)
@@ -39,7 +39,7 @@ test('a release that must go and has nothing to go to is kept, and told by code'
   t.alike(alarms(machine), ['NOTHING_PERMITTED'])
 })
 
-test('a stage, a halt and a completion are told once each', (t) => {
+test('a stage, a halt and a completion are each published once', (t) => {
   const world = new World({ nodes: 3 })
   const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 3 })
   const first = world.release(1, policy)

@@ -1,5 +1,5 @@
-// A date that is left to the fleet, on real nodes that hear each other's censuses: all of them lock
-// it in, or none does, and who is cut off with a part of the fleet decides nothing.
+// An era date that depends on fleet support: all nodes lock it in or none does, and one side of a
+// partition cannot decide alone.
 import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import type { EraPorts } from '../../lib/node/eras/ports.ts'
@@ -26,7 +26,7 @@ const first = signRelease(network.id, makeRelease(network.id, { seq: 1, label: '
 const atMs = testNowMs + 74 * HOUR
 const terms = { noticeMs: 72 * HOUR, thresholdPpm: 700_000, censuses: 2 }
 
-function say(fields: Partial<Era>): Statement {
+function eraStatement(fields: Partial<Era>): Statement {
   const head = headUnder(1, network.id)
   return signEra(network.id, makeEra(network.id, { head, name: 'mesh-2', ...terms, ...fields }))
 }
@@ -40,75 +40,75 @@ function apps(supported: boolean): EraPorts {
   }
 }
 
-/** Nodes that run since shortly before the fleet has to decide. */
+/** Starts nodes shortly before the lock-in decision. */
 async function fleet(t: TestContext, supported: readonly boolean[]): Promise<readonly Box[]> {
-  const boxes: Box[] = []
+  const nodes: Box[] = []
   for (const [n, isAble] of supported.entries()) {
     const wants = { pair: nodePair(n + 1) }
     const startMs = atMs - DAY - 6 * HOUR
-    const it = await Box.open(network, { eras: apps(isAble), wants, startMs })
-    t.teardown(() => it.close())
-    await it.take(network.first, first)
-    await it.node.attach()
-    await it.run(20 * MINUTE)
-    t.is(it.node.runs(), toName(idOfStatement(first)))
-    await it.take(say({}), say({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' }))
-    boxes.push(it)
+    const harness = await Box.open(network, { eras: apps(isAble), wants, startMs })
+    t.teardown(() => harness.close())
+    await harness.take(network.first, first)
+    await harness.node.attach()
+    await harness.run(20 * MINUTE)
+    t.is(harness.node.runs(), toName(idOfStatement(first)))
+    await harness.take(eraStatement({}), eraStatement({ action: 'date', seq: 2, at: atMs, onShort: 'postpone' }))
+    nodes.push(harness)
   }
-  return boxes
+  return nodes
 }
 
-/** Some hours, in which those of a side hear each other and nobody else. */
-async function live(sides: readonly (readonly Box[])[], hours: number): Promise<void> {
+/** Runs for some hours, exchanging evidence only within each side. */
+async function runPartitioned(sides: readonly (readonly Box[])[], hours: number): Promise<void> {
   for (let hour = 0; hour < hours; hour++) {
     for (const side of sides) {
-      const heard = side.map(({ wire }) => wire.published.length)
-      for (const it of side) await it.run(HOUR)
-      const words = side.flatMap(({ wire }, n) => wire.published.slice(heard[n]))
-      for (const { wire } of side) for (const word of words) wire.publish(word)
+      const offsets = side.map(({ wire }) => wire.published.length)
+      for (const harness of side) await harness.run(HOUR)
+      const messages = side.flatMap(({ wire }, n) => wire.published.slice(offsets[n]))
+      for (const { wire } of side) for (const message of messages) wire.publish(message)
     }
   }
 }
 
-async function phases(boxes: readonly Box[]): Promise<readonly (string | undefined)[]> {
-  const views = boxes.map(async ({ node }) => (await node.status()).eras[0]?.phase)
+async function phases(nodes: readonly Box[]): Promise<readonly (string | undefined)[]> {
+  const views = nodes.map(async ({ node }) => (await node.status()).eras[0]?.phase)
   return await Promise.all(views)
 }
 
-/** The same nodes, started again when the date is there. */
+/** Restarts the nodes at the era's date. */
 async function atDate(
   t: TestContext,
-  boxes: readonly Box[],
+  nodes: readonly Box[],
   eras: EraPorts
 ): Promise<readonly Box[]> {
-  const again: Box[] = []
-  for (const before of boxes) {
+  const restarted: Box[] = []
+  for (const before of nodes) {
     await before.close()
     before.machine.recover(false)
     const after = await Box.open(network, { before, eras, startMs: atMs })
     t.teardown(() => after.close())
     await after.run(MINUTE)
-    again.push(after)
+    restarted.push(after)
   }
-  return again
+  return restarted
 }
 
-const patient = { timeout: 180_000 }
+const slow = { timeout: 180_000 }
 
-test('a fleet that supports an era confirms its date, and switches at it', patient, async (t) => {
-  const boxes = await fleet(t, [true, true, true, false])
-  await live([boxes], 5)
-  t.alike(await phases(boxes), ['locked-in', 'locked-in', 'locked-in', 'locked-in'])
-  const after = await atDate(t, boxes, apps(true))
+test('a fleet that supports an era confirms its date, and switches at it', slow, async (t) => {
+  const nodes = await fleet(t, [true, true, true, false])
+  await runPartitioned([nodes], 5)
+  t.alike(await phases(nodes), ['locked-in', 'locked-in', 'locked-in', 'locked-in'])
+  const after = await atDate(t, nodes, apps(true))
   t.alike(await phases(after), ['active', 'active', 'active', 'active'])
 })
 
-test('S83: half a fleet that is cut off with its own kind confirms nothing', patient, async (t) => {
-  const boxes = await fleet(t, [true, true, false, false])
-  await live([boxes], 2)
-  t.alike(await phases(boxes), ['signalling', 'signalling', 'signalling', 'signalling'])
-  await live([boxes.slice(0, 2), boxes.slice(2)], 5)
-  t.alike(await phases(boxes), ['signalling', 'signalling', 'signalling', 'signalling'])
-  const after = await atDate(t, boxes, apps(true))
+test('S83: a partition holding only supporters does not lock in', slow, async (t) => {
+  const nodes = await fleet(t, [true, true, false, false])
+  await runPartitioned([nodes], 2)
+  t.alike(await phases(nodes), ['signalling', 'signalling', 'signalling', 'signalling'])
+  await runPartitioned([nodes.slice(0, 2), nodes.slice(2)], 5)
+  t.alike(await phases(nodes), ['signalling', 'signalling', 'signalling', 'signalling'])
+  const after = await atDate(t, nodes, apps(true))
   t.alike(await phases(after), ['postponed', 'postponed', 'postponed', 'postponed'])
 })

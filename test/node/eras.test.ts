@@ -1,5 +1,5 @@
-// One node across the date of an era: warned before, switched at the date, stopped where the
-// release lacks it, and started again with one that does not.
+// One node across an era's date: warning, switching, stopping an unsupported app, and resuming with
+// a release that supports it.
 import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import type { EraPorts } from '../../lib/node/eras/ports.ts'
@@ -46,8 +46,8 @@ function era(fields: Partial<Era>, signers?: readonly number[]): Statement {
 const announced = era({})
 const dated = era({ action: 'date', seq: 2, at: atMs, onShort: 'force' })
 
-/** A machine that knows what releases support, and writes down what apps are told. */
-class Apps implements EraPorts {
+/** Fake era ports that record the notifications sent to apps. */
+class FakeEraPorts implements EraPorts {
   readonly told: string[] = []
   readonly supports: Readonly<Record<string, readonly string[]>>
   height = 0
@@ -70,74 +70,74 @@ class Apps implements EraPorts {
   }
 }
 
-async function running(t: TestContext, eras: Apps, options: BoxOptions = {}): Promise<Box> {
-  const it = await Box.open(network, { eras, ...options })
-  t.teardown(() => it.close())
-  await it.take(network.first, first)
-  await it.node.attach()
-  await it.run(20 * MINUTE)
-  t.is(it.node.runs(), nameOf(first))
-  return it
+async function running(t: TestContext, eras: FakeEraPorts, options: BoxOptions = {}): Promise<Box> {
+  const harness = await Box.open(network, { eras, ...options })
+  t.teardown(() => harness.close())
+  await harness.take(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), nameOf(first))
+  return harness
 }
 
-/** A node looks each minute: days are many looks. */
-async function runTo(it: Box, ms: number): Promise<void> {
-  for (let guard = 0; guard < 20 && it.clock.wallMs() < ms; guard++) {
-    await it.run(ms - it.clock.wallMs())
+/** Advances to `ms` in several runs, because one run has a bounded number of timer steps. */
+async function runTo(harness: Box, ms: number): Promise<void> {
+  for (let guard = 0; guard < 20 && harness.clock.wallMs() < ms; guard++) {
+    await harness.run(ms - harness.clock.wallMs())
   }
 }
 
-const phaseOf = async (it: Box): Promise<string | undefined> =>
-  (await it.node.status()).eras.find(({ name }) => name === 'mesh-2')?.phase
+const phaseOf = async (harness: Box): Promise<string | undefined> =>
+  (await harness.node.status()).eras.find(({ name }) => name === 'mesh-2')?.phase
 
-const serves = (it: Box): boolean => Object.values(it.machine.slots).some((slot) => slot !== null)
+const serves = (harness: Box): boolean => Object.values(harness.machine.slots).some((slot) => slot !== null)
 
 test('a node that supports the era switches at its date, and tells its app', async (t) => {
-  const apps = new Apps({ [nameOf(first)]: ['mesh-2'] })
-  const it = await running(t, apps)
-  await it.take(announced)
-  await it.run(MINUTE)
-  t.is(await phaseOf(it), 'announced')
-  await it.take(dated)
-  await runTo(it, atMs - SECOND)
-  t.is(await phaseOf(it), 'dated')
-  await runTo(it, atMs)
-  t.is(await phaseOf(it), 'active')
+  const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
+  const harness = await running(t, apps)
+  await harness.take(announced)
+  await harness.run(MINUTE)
+  t.is(await phaseOf(harness), 'announced')
+  await harness.take(dated)
+  await runTo(harness, atMs - SECOND)
+  t.is(await phaseOf(harness), 'dated')
+  await runTo(harness, atMs)
+  t.is(await phaseOf(harness), 'active')
   t.alike(apps.told, ['announced mesh-2', `dated mesh-2 time:${atMs}`, 'active mesh-2'])
-  t.ok(serves(it))
-  t.is((await it.node.status()).worst, null)
-  t.alike(it.failures, [])
+  t.ok(serves(harness))
+  t.is((await harness.node.status()).worst, null)
+  t.alike(harness.failures, [])
 })
 
-test('S80: one that lacks it is warned, stops at the date, catches up', async (t) => {
-  const apps = new Apps({ [nameOf(first)]: [], [nameOf(second)]: ['mesh-2'] })
-  const it = await running(t, apps)
-  await it.take(announced, dated)
-  await it.run(5 * HOUR)
-  const warnings = it.told.filter(({ event }) => event === 'era-unsupported')
+test('S80: an unsupported node is warned, stops at the date and catches up', async (t) => {
+  const apps = new FakeEraPorts({ [nameOf(first)]: [], [nameOf(second)]: ['mesh-2'] })
+  const harness = await running(t, apps)
+  await harness.take(announced, dated)
+  await harness.run(5 * HOUR)
+  const warnings = harness.told.filter(({ event }) => event === 'era-unsupported')
   t.ok(warnings.length >= 5 && warnings.length <= 7, `${warnings.length} warnings in five hours`)
-  t.is((await it.node.status()).worst, null, 'a warning is no failure')
-  await runTo(it, atMs - SECOND)
-  t.ok(serves(it))
-  await runTo(it, atMs + 2 * SECOND)
-  t.absent(serves(it), 'its app ended at the date')
-  t.is((await it.node.status()).worst, 'ERA_UNSUPPORTED')
-  const starts = (): number => it.deeds.filter((deed) => deed === 'do start').length
+  t.is((await harness.node.status()).worst, null, 'a warning is no failure')
+  await runTo(harness, atMs - SECOND)
+  t.ok(serves(harness))
+  await runTo(harness, atMs + 2 * SECOND)
+  t.absent(serves(harness), 'its app ended at the date')
+  t.is((await harness.node.status()).worst, 'ERA_UNSUPPORTED')
+  const starts = (): number => harness.deeds.filter((action) => action === 'do start').length
   const before = starts()
-  await it.run(DAY)
+  await harness.run(DAY)
   t.is(starts(), before, 'no restart loop')
 
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
-  t.ok(serves(it))
-  t.is((await it.node.status()).worst, null)
-  t.alike(it.failures, [])
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
+  t.ok(serves(harness))
+  t.is((await harness.node.status()).worst, null)
+  t.alike(harness.failures, [])
 })
 
-test('a restart across the date: it has begun before anything is started', async (t) => {
+test('an era activates at its date after a restart, without a network', async (t) => {
   for (const supported of [true, false]) {
-    const apps = new Apps({ [nameOf(first)]: supported ? ['mesh-2'] : [] })
+    const apps = new FakeEraPorts({ [nameOf(first)]: supported ? ['mesh-2'] : [] })
     const before = await running(t, apps)
     await before.take(announced, dated)
     await before.run(MINUTE)
@@ -151,7 +151,7 @@ test('a restart across the date: it has begun before anything is started', async
   }
 })
 
-test('a release runs in the eras it names, and in no other', async (t) => {
+test('a release runs only if it supports the active era', async (t) => {
   const cases = [
     { supports: ['mesh-2'], says: [announced, dated], runs: true },
     { supports: ['mesh-1', 'mesh-2', 'mesh-3'], says: [announced, dated], runs: true },
@@ -162,12 +162,12 @@ test('a release runs in the eras it names, and in no other', async (t) => {
     { supports: null, says: [announced, dated], runs: true }
   ]
   for (const { supports, says, runs } of cases) {
-    const apps = new Apps(supports === null ? {} : { [nameOf(first)]: supports })
-    const it = await running(t, apps)
-    await it.take(...says)
-    await it.close()
-    it.machine.recover(true)
-    const after = await Box.open(network, { before: it, eras: apps, startMs: atMs })
+    const apps = new FakeEraPorts(supports === null ? {} : { [nameOf(first)]: supports })
+    const harness = await running(t, apps)
+    await harness.take(...says)
+    await harness.close()
+    harness.machine.recover(true)
+    const after = await Box.open(network, { before: harness, eras: apps, startMs: atMs })
     t.teardown(() => after.close())
     t.is(serves(after), runs, `${supports?.join() ?? 'unknown'} at ${says.length} words`)
     const alarm = after.told.find(({ event }) => event === 'alarm')
@@ -176,67 +176,67 @@ test('a release runs in the eras it names, and in no other', async (t) => {
   }
 })
 
-test('a release without the old behaviour waits until the new one is in force', async (t) => {
+test('a release that requires an era waits until it is active', async (t) => {
   const { policy: later } = readPolicyFile(
     { plan: 'small', requires: { eras: ['mesh-2'] } },
     { nodes: 1 }
   )
   const third = release(3, { policy: later })
-  const it = await running(
+  const harness = await running(
     t,
-    new Apps({ [nameOf(first)]: ['mesh-2'], [nameOf(third)]: ['mesh-2'] })
+    new FakeEraPorts({ [nameOf(first)]: ['mesh-2'], [nameOf(third)]: ['mesh-2'] })
   )
-  await it.take(announced, dated, third)
-  await it.run(2 * HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  const why = await it.node.why(nameOf(third))
+  await harness.take(announced, dated, third)
+  await harness.run(2 * HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  const why = await harness.node.why(nameOf(third))
   t.is(why.conditions.find(({ id }) => id === 'era')?.ok, false)
-  await runTo(it, atMs + HOUR)
-  t.is(it.node.runs(), nameOf(third))
+  await runTo(harness, atMs + HOUR)
+  t.is(harness.node.runs(), nameOf(third))
 })
 
 test('every node can tell which share supports an era, without a server', async (t) => {
-  const boxes: Box[] = []
+  const nodes: Box[] = []
   for (const [n, supports] of [['mesh-2'], ['mesh-2'], ['mesh-2'], []].entries()) {
-    const apps = new Apps({ [nameOf(first)]: supports })
-    const it = await running(t, apps, { wants: { pair: nodePair(n + 1) } })
-    await it.take(announced)
-    await it.run(MINUTE)
-    boxes.push(it)
+    const apps = new FakeEraPorts({ [nameOf(first)]: supports })
+    const harness = await running(t, apps, { wants: { pair: nodePair(n + 1) } })
+    await harness.take(announced)
+    await harness.run(MINUTE)
+    nodes.push(harness)
   }
-  const words = boxes.flatMap(({ wire }) => wire.published)
-  for (const { wire } of boxes) for (const word of words) wire.publish(word)
-  for (const it of boxes) {
-    const [view] = (await it.node.status()).eras
+  const messages = nodes.flatMap(({ wire }) => wire.published)
+  for (const { wire } of nodes) for (const message of messages) wire.publish(message)
+  for (const harness of nodes) {
+    const [view] = (await harness.node.status()).eras
     t.alike([view?.sharePpm, view?.voices], [750_000, 4])
   }
 })
 
-test('a counter of the app dates an era: all switch at that height', async (t) => {
-  const apps = new Apps({ [nameOf(first)]: ['mesh-2'] })
-  const it = await running(t, apps)
+test('an era dated by an app counter activates at that value', async (t) => {
+  const apps = new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] })
+  const harness = await running(t, apps)
   const height = { source: 'counter', counter: 'height', at: 180 } as const
-  await it.take(announced, era({ action: 'date', seq: 2, onShort: 'force', ...height }))
+  await harness.take(announced, era({ action: 'date', seq: 2, onShort: 'force', ...height }))
   apps.height = 179
-  await it.run(DAY / 24)
-  t.is(await phaseOf(it), 'dated')
+  await harness.run(DAY / 24)
+  t.is(await phaseOf(harness), 'dated')
   apps.height = 180
-  await it.run(SECOND)
-  t.is(await phaseOf(it), 'active')
+  await harness.run(SECOND)
+  t.is(await phaseOf(harness), 'active')
   apps.height = 0
-  await it.run(MINUTE)
-  t.is(await phaseOf(it), 'active', 'what has begun stays')
+  await harness.run(MINUTE)
+  t.is(await phaseOf(harness), 'active', 'activation is final')
 })
 
-test('a clock that is ten days ahead switches nobody early, and nobody twice', async (t) => {
-  const it = await running(t, new Apps({ [nameOf(first)]: ['mesh-2'] }))
-  await it.take(announced, dated)
-  it.wire.skewMs = 10 * DAY
-  await runTo(it, atMs + HOUR)
-  const [view] = (await it.node.status()).eras
+test('a skewed clock delays the switch until it is corrected', async (t) => {
+  const harness = await running(t, new FakeEraPorts({ [nameOf(first)]: ['mesh-2'] }))
+  await harness.take(announced, dated)
+  harness.wire.skewMs = 10 * DAY
+  await runTo(harness, atMs + HOUR)
+  const [view] = (await harness.node.status()).eras
   t.alike([view?.phase, view?.waitsForClock], ['dated', true])
-  t.is((await it.node.status()).worst, 'CLOCK_SKEW')
-  it.wire.skewMs = 0
-  await it.run(2 * MINUTE)
-  t.is(await phaseOf(it), 'active')
+  t.is((await harness.node.status()).worst, 'CLOCK_SKEW')
+  harness.wire.skewMs = 0
+  await harness.run(2 * MINUTE)
+  t.is(await phaseOf(harness), 'active')
 })

@@ -3,15 +3,15 @@ import type { NodeParts } from '../../lib/node/ports.ts'
 
 type Store = NodeParts['store']
 
-/** Feeds and cores at the port: every tree comes at the first asking. */
+/** A fake release store in which every fetch succeeds by default. */
 export class FakeStore implements Store {
   feeds: readonly Bytes[] = []
   onBlockOf: Parameters<Store['onBlock']>[0] | null = null
   onAlarmOf: Parameters<Store['onAlarm']>[0] | null = null
 
-  /** Trees that were fetched and unpacked. */
+  /** Number of tree fetches. */
   fetched = 0
-  /** What happens in the world while a tree is fetched. */
+  /** Runs during each fetch; a rejection fails the fetch. */
   whileFetching: () => Promise<unknown> = () => Promise.resolve()
 
   async fetchTree(): Promise<void> {

@@ -1,4 +1,4 @@
-// What the evidence must not forget over a restart, and a file that cannot be read.
+// Persistence of evidence across restarts, including damaged files and failed writes.
 import test from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -23,46 +23,46 @@ const artifacts = [makeArtifact(1)]
 const released = signRelease(network.id, makeRelease(network.id, { artifacts }))
 const release = idOfStatement(released)
 const hex = toHex(release)
-const believed = believing(network, released)
+const trustState = believing(network, released)
 const path = 'home/evidence'
 const base = { network: network.id, atMs: testNowMs }
 
-interface Desk {
+interface TestHome {
   readonly disk: MemoryDisk
   readonly log: string[]
 }
 
-function desk(): Desk {
+function newHome(): TestHome {
   return { disk: new MemoryDisk(), log: [] }
 }
 
-/** A start of the daemon at `nowMs`: a pool of its own, and the file read back into it. */
+/** Simulates a daemon start at `nowMs` by loading the file into a new pool. */
 async function start(
-  { disk, log }: Desk,
+  { disk, log }: TestHome,
   nowMs: number
 ): Promise<{ pool: Pool; kept: EvidenceStore }> {
-  const pool = new Pool(believed)
-  const kept = await EvidenceStore.open(disk, (event) => log.push(event), { path, pool, nowMs })
-  return { pool, kept }
+  const pool = new Pool(trustState)
+  const store = await EvidenceStore.open(disk, (event) => log.push(event), { path, pool, nowMs })
+  return { pool, kept: store }
 }
 
-test('S104 a restart moves the end of no brake: it counts from when it was heard', async (t) => {
-  const home = desk()
+test('S104 a restart does not extend a brake', async (t) => {
+  const home = newHome()
   const before = await start(home, testNowMs)
   before.pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
   await before.kept.write()
   const { pool } = await start(home, testNowMs + 23 * HOUR)
   t.is(pool.brakes(hex, testNowMs + 23 * HOUR).untilMs, testNowMs + DAY)
   pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs + 23 * HOUR)
-  t.absent(pool.brakes(hex, testNowMs + DAY).acts, 'hearing it once more adds nothing')
+  t.absent(pool.brakes(hex, testNowMs + DAY).acts, 'a duplicate does not extend it')
 })
 
-test('S38 a beacon that was heard before the restart is not taken again after it', async (t) => {
-  const home = desk()
+test('S38 an old beacon is not accepted again after a restart', async (t) => {
+  const home = newHome()
   const before = await start(home, testNowMs)
-  const old = beacon({ ...base, believed, by: 21, seq: 4 })
-  const newer = beacon({ ...base, believed, by: 21, seq: 5, atMs: testNowMs + 10 * MINUTE })
-  for (const one of [old, newer]) before.pool.offer(one.wire, testNowMs + 10 * MINUTE)
+  const old = beacon({ ...base, believed: trustState, by: 21, seq: 4 })
+  const newer = beacon({ ...base, believed: trustState, by: 21, seq: 5, atMs: testNowMs + 10 * MINUTE })
+  for (const evidence of [old, newer]) before.pool.offer(evidence.wire, testNowMs + 10 * MINUTE)
   await before.kept.write()
   const { pool } = await start(home, testNowMs + 20 * MINUTE)
   const answer = pool.offer(old.wire, testNowMs + 20 * MINUTE).answer
@@ -71,8 +71,8 @@ test('S38 a beacon that was heard before the restart is not taken again after it
   t.is(fresh.state === 'none' ? null : fresh.ageMs, 10 * MINUTE)
 })
 
-test('S37 who never heard a beacon is not newly born at each start', async (t) => {
-  const home = desk()
+test('S37 time without any beacon accumulates across restarts', async (t) => {
+  const home = newHome()
   const before = await start(home, testNowMs)
   before.pool.freshness(testNowMs)
   await before.kept.write()
@@ -80,26 +80,26 @@ test('S37 who never heard a beacon is not newly born at each start', async (t) =
   t.is(pool.freshness(testNowMs + DAY).state, 'frozen')
 })
 
-test('attestations come back, and it is written only when something changed', async (t) => {
-  const home = desk()
-  const { pool, kept } = await start(home, testNowMs)
+test('attestations are restored, and the file is written only on change', async (t) => {
+  const home = newHome()
+  const { pool, kept: store } = await start(home, testNowMs)
   const writes: string[] = []
   home.disk.beforeWrite = (verb, at) => {
     if (at === path) writes.push(verb)
   }
   const { treeDigest } = artifacts[0]!
   pool.offer(attest({ ...base, release, by: 11, treeDigest }).wire, testNowMs)
-  await Promise.all([kept.write(), kept.write()])
-  await kept.write()
+  await Promise.all([store.write(), store.write()])
+  await store.write()
   t.is(writes.length, 1)
   const after = await start(home, testNowMs)
   t.alike(after.pool.attestations(hex, 0, testNowMs).organisations, ['org-11'])
   await after.kept.write()
-  t.is(writes.length, 1, 'what was read back is there already')
+  t.is(writes.length, 1, 'loading causes no write')
 })
 
-test('a file that is not whole is said once and set aside, and the node goes on', async (t) => {
-  const home = desk()
+test('a damaged file is logged once and moved aside', async (t) => {
+  const home = newHome()
   const first = await start(home, testNowMs)
   first.pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
   await first.kept.write()
@@ -109,31 +109,31 @@ test('a file that is not whole is said once and set aside, and the node goes on'
   for (const bytes of [good.subarray(0, good.byteLength - 1), flipped, new Uint8Array(0)]) {
     await home.disk.writeDurable(path, bytes)
     home.log.length = 0
-    const { pool, kept } = await start(home, testNowMs)
+    const { pool, kept: store } = await start(home, testNowMs)
     t.alike(home.log, ['evidence-damaged'])
     t.absent(pool.brakes(hex, testNowMs).acts)
-    t.alike(await home.disk.read(`${path}.damaged`), bytes, 'kept for whoever looks')
+    t.alike(await home.disk.read(`${path}.damaged`), bytes, 'kept for inspection')
     t.is(await home.disk.read(path), null)
     home.log.length = 0
     await start(home, testNowMs)
-    t.alike(home.log, [], 'not said again')
+    t.alike(home.log, [], 'not logged again')
     pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
-    await kept.write()
-    t.ok((await start(home, testNowMs)).pool.brakes(hex, testNowMs).acts, 'and kept anew')
+    await store.write()
+    t.ok((await start(home, testNowMs)).pool.brakes(hex, testNowMs).acts, 'saving works again')
   }
 })
 
-test('a disk that refuses is said once, asked again, and stops nothing', async (t) => {
-  const home = desk()
-  const { pool, kept } = await start(home, testNowMs)
+test('a failed write is logged once and retried', async (t) => {
+  const home = newHome()
+  const { pool, kept: store } = await start(home, testNowMs)
   home.disk.beforeWrite = () => {
     throw new OtaError('NO_SPACE', 'full')
   }
   pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
-  await kept.write()
-  await kept.write()
+  await store.write()
+  await store.write()
   t.alike(home.log, ['evidence-not-kept'])
   home.disk.beforeWrite = () => {}
-  await kept.write()
+  await store.write()
   t.ok((await start(home, testNowMs)).pool.brakes(hex, testNowMs).acts)
 })

@@ -1,4 +1,4 @@
-// An operator says no, and it stays no: over restarts, until it is taken back, and no further.
+// Operator controls (hold, pin, skip, windows, apply, rollback) and their persistence.
 import test, { type TestContext } from 'brittle'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
 import { zoneOffset } from '../../lib/cli/node/config/zone.ts'
@@ -27,74 +27,74 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 }
 
 const [first, second] = [release(1), release(2)]
-/** It ends the one before, so that it need not wait for it. */
+/** Supersedes `second`, so it does not queue behind it. */
 const third = release(3, { supersedes: idOfStatement(second) })
 const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
 
-async function box(t: TestContext, options: BoxOptions = {}): Promise<Box> {
+async function openNode(t: TestContext, options: BoxOptions = {}): Promise<Box> {
   const opened = await Box.open(network, options)
   t.teardown(() => opened.close())
   return opened
 }
 
-/** A node that runs the first release, with an operator who wants this. */
+/** A node running the first release with these options. */
 async function running(t: TestContext, wants: Partial<NodeOptions> = {}): Promise<Box> {
-  const it = await box(t, { wants })
-  await it.take(network.first, first)
-  await it.node.attach()
-  await it.run(20 * MINUTE)
-  t.is(it.node.runs(), nameOf(first))
-  it.deeds.length = 0
-  return it
+  const harness = await openNode(t, { wants })
+  await harness.take(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), nameOf(first))
+  harness.deeds.length = 0
+  return harness
 }
 
-async function again(t: TestContext, it: Box, wants: Partial<NodeOptions> = {}): Promise<Box> {
-  await it.close()
-  it.machine.recover(true)
-  const after = await box(t, { before: it, wants })
+async function restartNode(t: TestContext, harness: Box, wants: Partial<NodeOptions> = {}): Promise<Box> {
+  await harness.close()
+  harness.machine.recover(true)
+  const after = await openNode(t, { before: harness, wants })
   await after.node.attach()
   return after
 }
 
-async function unmet(it: Box): Promise<string | undefined> {
-  const { conditions, first: id } = await it.node.why(null)
-  return conditions.find((one) => one.id === id)?.text
+async function unmet(harness: Box): Promise<string | undefined> {
+  const { conditions, first: id } = await harness.node.why(null)
+  return conditions.find((condition) => condition.id === id)?.text
 }
 
-test('a hold with an end is over by itself, and its reason is shown until then', async (t) => {
-  const it = await running(t)
+test('a timed hold shows its reason and expires', async (t) => {
+  const harness = await running(t)
   const untilMs = testNowMs + 20 * MINUTE + 5 * HOUR
-  t.is(await codeOf(it.node.hold({ untilMs: testNowMs })), 'USAGE', 'an end that is over')
-  t.ok(await it.node.hold({ untilMs, reason: 'fair' }))
-  t.absent(await it.node.hold({ untilMs, reason: 'fair' }), 'said twice is said once')
-  t.alike((await it.node.status()).hold, { untilMs, reason: 'fair' })
-  await it.take(second)
-  await it.run(4 * HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await unmet(it), 'held here: fair')
-  await it.run(2 * HOUR)
-  t.is(it.node.runs(), nameOf(second))
-  t.is((await it.node.status()).hold, null)
+  t.is(await codeOf(harness.node.hold({ untilMs: testNowMs })), 'USAGE', 'an end in the past')
+  t.ok(await harness.node.hold({ untilMs, reason: 'fair' }))
+  t.absent(await harness.node.hold({ untilMs, reason: 'fair' }), 'hold is idempotent')
+  t.alike((await harness.node.status()).hold, { untilMs, reason: 'fair' })
+  await harness.take(second)
+  await harness.run(4 * HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await unmet(harness), 'held here: fair')
+  await harness.run(2 * HOUR)
+  t.is(harness.node.runs(), nameOf(second))
+  t.is((await harness.node.status()).hold, null)
 })
 
 test('a hold that ended while the daemon was off ends at its next start', async (t) => {
-  const it = await running(t)
-  await it.node.hold({ untilMs: testNowMs + 30 * MINUTE, reason: 'x' })
-  await it.take(second)
-  const after = await again(t, it)
-  t.ok((await after.node.status()).held, 'the clock of the box begins anew')
+  const harness = await running(t)
+  await harness.node.hold({ untilMs: testNowMs + 30 * MINUTE, reason: 'x' })
+  await harness.take(second)
+  const after = await restartNode(t, harness)
+  t.ok((await after.node.status()).held, 'the simulated clock restarts')
   await after.run(2 * HOUR)
   t.is(after.node.runs(), nameOf(second))
 })
 
-test('a pin keeps every other release off, also after a restart', async (t) => {
-  const it = await running(t)
-  t.alike(await it.node.pin(nameOf(first).slice(0, 8)), { release: nameOf(first), changed: true })
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await codeOf(it.node.apply('')), 'HELD')
-  const after = await again(t, it)
+test('a pin blocks every other release, also after a restart', async (t) => {
+  const harness = await running(t)
+  t.alike(await harness.node.pin(nameOf(first).slice(0, 8)), { release: nameOf(first), changed: true })
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await codeOf(harness.node.apply('')), 'HELD')
+  const after = await restartNode(t, harness)
   await after.run(HOUR)
   t.is(after.node.runs(), nameOf(first))
   t.is((await after.node.status()).pinned, nameOf(first))
@@ -104,226 +104,226 @@ test('a pin keeps every other release off, also after a restart', async (t) => {
   t.is(after.node.runs(), nameOf(second))
 })
 
-test('a skip passes one release over and takes the next', async (t) => {
-  const it = await running(t)
-  await it.take(second)
-  await it.node.skip(nameOf(second), true)
-  await it.run(DAY)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await unmet(it), 'skipped')
-  t.is((await it.node.status()).next, null, 'nobody wants its bytes either')
-  await it.take(third)
-  await it.run(DAY)
-  t.is(it.node.runs(), nameOf(third))
-  t.is(await codeOf(it.node.skip('nothing', true)), 'USAGE')
+test('a skipped release is ignored and the next one installed', async (t) => {
+  const harness = await running(t)
+  await harness.take(second)
+  await harness.node.skip(nameOf(second), true)
+  await harness.run(DAY)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await unmet(harness), 'skipped')
+  t.is((await harness.node.status()).next, null, 'it is not fetched')
+  await harness.take(third)
+  await harness.run(DAY)
+  t.is(harness.node.runs(), nameOf(third))
+  t.is(await codeOf(harness.node.skip('nothing', true)), 'USAGE')
 })
 
-test('a skip that is taken back is as if it had not been', async (t) => {
-  const it = await running(t)
-  await it.take(second)
-  await it.node.skip(nameOf(second), true)
-  await it.run(HOUR)
-  t.alike(await it.node.skip(nameOf(second), false), { release: nameOf(second), changed: true })
-  t.absent((await it.node.skip(nameOf(second), false)).changed)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
+test('a skip can be undone', async (t) => {
+  const harness = await running(t)
+  await harness.take(second)
+  await harness.node.skip(nameOf(second), true)
+  await harness.run(HOUR)
+  t.alike(await harness.node.skip(nameOf(second), false), { release: nameOf(second), changed: true })
+  t.absent((await harness.node.skip(nameOf(second), false)).changed)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
 })
 
-// The clock of a box begins on Thursday, 9 October 2025, 8:53 UTC; Berlin is two hours ahead.
+// The simulated clock starts on Thursday, 9 October 2025, 8:53 UTC; Berlin is two hours ahead.
 const night: Window = { days: 127, startMinute: 120, lengthMs: 3 * HOUR, tz: 'Europe/Berlin' }
 const windowed = { windows: [night], zone: zoneOffset }
 
-test('outside of its window a node fetches and waits; inside it goes on', async (t) => {
-  const it = await running(t, windowed)
-  await it.take(second)
-  await it.run(10 * HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(it.machine.state.op?.state, 'waiting', 'it is fetched and lies ready')
-  t.ok(/^window closed, opens in 4 h 4\d min$/.test((await unmet(it)) ?? ''))
-  await it.run(4 * HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
+test('a node fetches outside its window and upgrades inside it', async (t) => {
+  const harness = await running(t, windowed)
+  await harness.take(second)
+  await harness.run(10 * HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(harness.machine.state.op?.state, 'waiting', 'fetched and staged')
+  t.ok(/^window closed, opens in 4 h 4\d min$/.test((await unmet(harness)) ?? ''))
+  await harness.run(4 * HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
 })
 
-test('a first install waits for no window: nothing runs that it would protect', async (t) => {
-  const it = await running(t, windowed)
-  t.is(it.node.runs(), nameOf(first))
+test('a first install ignores the window', async (t) => {
+  const harness = await running(t, windowed)
+  t.is(harness.node.runs(), nameOf(first))
 })
 
-test('with --skip-window a release comes outside of the window, and only that one', async (t) => {
-  const it = await running(t, windowed)
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  const plain = await it.node.apply('')
-  t.ok(plain.waits?.startsWith('window closed'), 'a yes alone opens no window')
-  const how = { now: false, skipWindow: true }
-  t.alike(await it.node.apply('', how), { release: nameOf(second), waits: null })
-  await it.run(20 * MINUTE)
-  t.is(it.node.runs(), nameOf(second))
-  await it.take(third)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
+test('--skip-window bypasses the window for one release only', async (t) => {
+  const harness = await running(t, windowed)
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  const plain = await harness.node.apply('')
+  t.ok(plain.waits?.startsWith('window closed'), 'plain apply respects the window')
+  const flags = { now: false, skipWindow: true }
+  t.alike(await harness.node.apply('', flags), { release: nameOf(second), waits: null })
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), nameOf(second))
+  await harness.take(third)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
 })
 
-test('a window in a zone that nobody knows stays shut, and says so', async (t) => {
+test('a window in an unknown time zone stays closed and is reported', async (t) => {
   const windows = [{ ...night, tz: 'Europe/Atlantis' }]
-  const it = await running(t, { windows, zone: zoneOffset })
-  await it.take(second)
-  await it.run(2 * DAY)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await unmet(it), 'window in the time zone "Europe/Atlantis", unknown here')
+  const harness = await running(t, { windows, zone: zoneOffset })
+  await harness.take(second)
+  await harness.run(2 * DAY)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await unmet(harness), 'window in the time zone "Europe/Atlantis", unknown here')
 })
 
-test('who asks first is asked once, also when the release does not ask', async (t) => {
-  const it = await again(t, await running(t), { consent: 'ask' })
-  await it.take(second)
-  await it.run(DAY)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await unmet(it), 'asks first: waits for `ota-node apply`')
-  await it.node.apply('')
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
+test('consent "ask" makes a release wait for apply', async (t) => {
+  const harness = await restartNode(t, await running(t), { consent: 'ask' })
+  await harness.take(second)
+  await harness.run(DAY)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await unmet(harness), 'asks first: waits for `ota-node apply`')
+  await harness.node.apply('')
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
 })
 
-test('an own delay is drawn once: a restart neither shortens nor renews it', async (t) => {
+test('local jitter is unchanged by a restart', async (t) => {
   const wants = { jitterMs: 10 * DAY }
-  const taken = async (restart: boolean): Promise<number> => {
-    let it = await running(t, wants)
-    await it.take(second)
-    await it.run(10 * MINUTE)
-    t.is(await unmet(it), 'own drawn delay')
-    const { nextAtMs } = await it.node.why(null)
-    if (restart) it = await again(t, it, wants)
-    t.is((await it.node.why(null)).nextAtMs ?? nextAtMs, nextAtMs)
-    await it.run(6 * HOUR)
-    t.is(it.node.runs(), nameOf(second))
+  const scheduledAt = async (restart: boolean): Promise<number> => {
+    let harness = await running(t, wants)
+    await harness.take(second)
+    await harness.run(10 * MINUTE)
+    t.is(await unmet(harness), 'own drawn delay')
+    const { nextAtMs } = await harness.node.why(null)
+    if (restart) harness = await restartNode(t, harness, wants)
+    t.is((await harness.node.why(null)).nextAtMs ?? nextAtMs, nextAtMs)
+    await harness.run(6 * HOUR)
+    t.is(harness.node.runs(), nameOf(second))
     return nextAtMs ?? 0
   }
-  t.is(await taken(true), await taken(false))
+  t.is(await scheduledAt(true), await scheduledAt(false))
 })
 
-test('a yes right after the end of a hold is none too early', async (t) => {
-  const it = await running(t)
-  await it.node.hold()
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(await codeOf(it.node.apply('')), 'HELD')
-  await it.node.unhold()
-  t.is((await it.node.apply('')).release, nameOf(second))
+test('apply works immediately after a hold is lifted', async (t) => {
+  const harness = await running(t)
+  await harness.node.hold()
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(await codeOf(harness.node.apply('')), 'HELD')
+  await harness.node.unhold()
+  t.is((await harness.node.apply('')).release, nameOf(second))
 })
 
-test('--now passes the own delay', async (t) => {
-  const it = await running(t, { jitterMs: 10 * DAY })
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  const { waits } = await it.node.apply('', { now: true, skipWindow: false })
+test('--now bypasses local jitter', async (t) => {
+  const harness = await running(t, { jitterMs: 10 * DAY })
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  const { waits } = await harness.node.apply('', { now: true, skipWindow: false })
   t.is(waits, null)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
 })
 
-test('S50 a release that asks for what is not here is refused once; why says what', async (t) => {
-  const it = await running(t)
-  it.machine.unfit.add(nameOf(second))
-  await it.take(second)
-  await it.run(DAY)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(it.deeds.filter((deed) => deed === 'do preflight').length, 1, 'fetched once')
-  t.is(await unmet(it), 'this machine does not meet the requirements in its ota.json')
-  t.is(await codeOf(it.node.apply('')), 'NOT_ELIGIBLE')
-  await it.take(third)
-  await it.run(DAY)
-  t.is(it.node.runs(), nameOf(third), 'another one is no worse for it')
+test('S50 a release with unmet requirements is tried once and explained', async (t) => {
+  const harness = await running(t)
+  harness.machine.unfit.add(nameOf(second))
+  await harness.take(second)
+  await harness.run(DAY)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(harness.deeds.filter((action) => action === 'do preflight').length, 1, 'fetched once')
+  t.is(await unmet(harness), 'this machine does not meet the requirements in its ota.json')
+  t.is(await codeOf(harness.node.apply('')), 'NOT_ELIGIBLE')
+  await harness.take(third)
+  await harness.run(DAY)
+  t.is(harness.node.runs(), nameOf(third), 'a later release installs')
 })
 
-test('labels are kept, one goes with an empty value, what is no label is refused', async (t) => {
-  const it = await running(t)
-  t.alike(await it.node.label({ site: 'berlin', ring: 'a' }), { site: 'berlin', ring: 'a' })
-  t.alike(await it.node.label({ ring: '' }), { site: 'berlin' })
-  t.is(await codeOf(it.node.label({ 'no good': 'x' })), 'USAGE')
-  t.is(await codeOf(it.node.label({ site: 'a\nb' })), 'USAGE')
+test('labels are validated, persisted and removed by an empty value', async (t) => {
+  const harness = await running(t)
+  t.alike(await harness.node.label({ site: 'berlin', ring: 'a' }), { site: 'berlin', ring: 'a' })
+  t.alike(await harness.node.label({ ring: '' }), { site: 'berlin' })
+  t.is(await codeOf(harness.node.label({ 'no good': 'x' })), 'USAGE')
+  t.is(await codeOf(harness.node.label({ site: 'a\nb' })), 'USAGE')
   const many = Object.fromEntries(Array.from({ length: 40 }, (_, n) => [`l${n}`, 'x']))
-  t.is(await codeOf(it.node.label(many)), 'USAGE')
-  const after = await again(t, it)
+  t.is(await codeOf(harness.node.label(many)), 'USAGE')
+  const after = await restartNode(t, harness)
   t.alike((await after.node.status()).labels, { site: 'berlin' })
 })
 
-test('what cannot be gone back to, kept or cleared is refused by code', async (t) => {
-  const it = await running(t)
-  t.is(await codeOf(it.node.rollback()), 'ROLLBACK_REFUSED')
-  t.is(await codeOf(it.node.keep()), 'NOTHING_TO_DO')
-  t.is(await codeOf(it.node.clear(nameOf(first))), 'NOTHING_TO_DO')
-  await it.take(second)
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second))
-  t.is(await codeOf(it.node.rollback({ to: nameOf(third) })), 'ROLLBACK_REFUSED')
-  t.is(await codeOf(it.node.rollback({ to: nameOf(first).slice(0, 3) })), 'ROLLBACK_REFUSED')
-  const { from, to } = await it.node.rollback({ to: nameOf(first).slice(0, 8) })
+test('an inapplicable rollback, keep or clear is refused with a code', async (t) => {
+  const harness = await running(t)
+  t.is(await codeOf(harness.node.rollback()), 'ROLLBACK_REFUSED')
+  t.is(await codeOf(harness.node.keep()), 'NOTHING_TO_DO')
+  t.is(await codeOf(harness.node.clear(nameOf(first))), 'NOTHING_TO_DO')
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second))
+  t.is(await codeOf(harness.node.rollback({ to: nameOf(third) })), 'ROLLBACK_REFUSED')
+  t.is(await codeOf(harness.node.rollback({ to: nameOf(first).slice(0, 3) })), 'ROLLBACK_REFUSED')
+  const { from, to } = await harness.node.rollback({ to: nameOf(first).slice(0, 8) })
   t.alike([from, to], [nameOf(second), nameOf(first)])
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(first))
-  t.is(await it.node.clear(nameOf(second)), nameOf(second))
-  await it.run(HOUR)
-  t.is(it.node.runs(), nameOf(second), 'out of quarantine it is taken again')
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(first))
+  t.is(await harness.node.clear(nameOf(second)), nameOf(second))
+  await harness.run(HOUR)
+  t.is(harness.node.runs(), nameOf(second), 'reinstalled once cleared')
 })
 
-test('a release is named by its label where only one bears it, else by its id', async (t) => {
-  const it = await running(t)
+test('a release can be selected by unique label or by id', async (t) => {
+  const harness = await running(t)
   const twin = release(4, { label: '2.0.0', supersedes: idOfStatement(second) })
-  await it.take(second)
-  t.alike(await it.node.skip('2.0.0', true), { release: nameOf(second), changed: true })
-  t.is((await it.node.why('1.0.0')).release, nameOf(first))
-  await it.take(twin)
-  t.is(await codeOf(it.node.skip('2.0.0', true)), 'USAGE', 'two of them bear it')
-  t.is((await it.node.skip(nameOf(twin).slice(0, 8), true)).release, nameOf(twin))
+  await harness.take(second)
+  t.alike(await harness.node.skip('2.0.0', true), { release: nameOf(second), changed: true })
+  t.is((await harness.node.why('1.0.0')).release, nameOf(first))
+  await harness.take(twin)
+  t.is(await codeOf(harness.node.skip('2.0.0', true)), 'USAGE', 'ambiguous label')
+  t.is((await harness.node.skip(nameOf(twin).slice(0, 8), true)).release, nameOf(twin))
   for (const text of ['', '9.9.9', nameOf(first).slice(0, 5)]) {
-    t.is(await codeOf(it.node.skip(text, true)), 'USAGE', `"${text}"`)
+    t.is(await codeOf(harness.node.skip(text, true)), 'USAGE', `"${text}"`)
   }
 })
 
-test('nothing stands against what runs, for being what runs', async (t) => {
-  const it = await running(t)
-  const why = await it.node.why(nameOf(first))
+test('why reports the running release as running', async (t) => {
+  const harness = await running(t)
+  const why = await harness.node.why(nameOf(first))
   t.alike([why.state, why.sentence], ['running', 'running: 1.0.0'])
-  const of = (id: string) => why.conditions.find((one) => one.id === id)
-  t.is(of('order')?.ok, true)
-  t.is(of('ready')?.ok ?? true, true)
+  const byId = (id: string) => why.conditions.find((condition) => condition.id === id)
+  t.is(byId('order')?.ok, true)
+  t.is(byId('ready')?.ok ?? true, true)
 })
 
-test('the previous version goes before its time when an operator says so', async (t) => {
-  const it = await running(t)
-  t.is(await codeOf(it.node.forget()), 'NOTHING_TO_DO', 'nothing ran before')
-  await it.take(second)
-  await it.run(HOUR)
-  t.is((await it.node.status()).previous?.release, nameOf(first))
-  t.is(await it.node.forget(), nameOf(first))
-  await it.run(MINUTE)
-  t.is((await it.node.status()).previous, null)
-  t.is(it.node.runs(), nameOf(second))
-  t.is(await codeOf(it.node.rollback()), 'ROLLBACK_REFUSED')
+test('forget removes the previous version early', async (t) => {
+  const harness = await running(t)
+  t.is(await codeOf(harness.node.forget()), 'NOTHING_TO_DO', 'nothing ran before')
+  await harness.take(second)
+  await harness.run(HOUR)
+  t.is((await harness.node.status()).previous?.release, nameOf(first))
+  t.is(await harness.node.forget(), nameOf(first))
+  await harness.run(MINUTE)
+  t.is((await harness.node.status()).previous, null)
+  t.is(harness.node.runs(), nameOf(second))
+  t.is(await codeOf(harness.node.rollback()), 'ROLLBACK_REFUSED')
 })
 
-test('one that would serve nobody for too long waits for a window, or for a yes', async (t) => {
+test('a release that exceeds maxPause waits for a window or approval', async (t) => {
   const slow = async (wants: Partial<NodeOptions>): Promise<Box> => {
-    const it = await running(t, wants)
-    it.machine.plan = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 1_000 }
-    it.machine.startMs = 5_000
-    await it.take(second)
-    await it.run(HOUR)
-    return it
+    const harness = await running(t, wants)
+    harness.machine.plan = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 1_000 }
+    harness.machine.startMs = 5_000
+    await harness.take(second)
+    await harness.run(HOUR)
+    return harness
   }
-  const it = await slow({})
-  t.is(it.node.runs(), nameOf(first))
-  const { first: stands, sentence } = await it.node.why(null)
-  t.is(stands, 'window', sentence)
+  const harness = await slow({})
+  t.is(harness.node.runs(), nameOf(first))
+  const { first: blocker, sentence } = await harness.node.why(null)
+  t.is(blocker, 'window', sentence)
   t.ok(sentence.includes('expected downtime of 5.0 s exceeds the limit of 1.0 s'))
-  t.is((await it.node.apply(nameOf(second))).waits, null)
-  await it.run(MINUTE)
-  t.is(it.node.runs(), nameOf(second), 'at once')
+  t.is((await harness.node.apply(nameOf(second))).waits, null)
+  await harness.run(MINUTE)
+  t.is(harness.node.runs(), nameOf(second), 'at once')
   const always = { days: 127, startMinute: 0, lengthMs: DAY, tz: 'UTC' }
   const other = await slow({ windows: [always], zone: zoneOffset })
-  t.is(other.node.runs(), nameOf(second), 'a window is the time for that')
+  t.is(other.node.runs(), nameOf(second), 'a window permits the pause')
 })

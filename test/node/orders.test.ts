@@ -1,5 +1,5 @@
-// What the upgrade machine is told after a decision. Real statements and decisions on paper; every
-// order is given to the machine itself, and telling it a second time must tell it nothing.
+// Translation of rollout decisions into cutover events. Events are applied to the real state
+// machine, and repeating a decision must produce no more of them.
 import test from 'brittle'
 import { assert, constantFrom, property, record, subarray } from 'fast-check'
 import type { Bytes } from '../../lib/base/bytes.ts'
@@ -40,38 +40,38 @@ const names = ids.map((id) => toName(id)) as unknown as readonly [string, string
 const [idA, idB, idC] = ids
 const [nameA, nameB, nameC] = names
 
-function believing(...more: readonly Statement[]): Believed {
-  return [network.first, ...statements, ...more].reduce((believed, statement) => {
-    const verdict = admit(believed, statement, testNowMs)
+function trustStateOf(...more: readonly Statement[]): Believed {
+  return [network.first, ...statements, ...more].reduce((trustState, statement) => {
+    const verdict = admit(trustState, statement, testNowMs)
     if ('believed' in verdict && verdict.believed) return verdict.believed
-    throw new Error(`not taken: ${JSON.stringify(verdict)}`)
+    throw new Error(`not admitted: ${JSON.stringify(verdict)}`)
   }, believeNothing(network.id))
 }
 
-const plain = believing()
+const plain = trustStateOf()
 
-interface Said {
+interface DecisionFields {
   readonly act?: Act
   readonly halted?: readonly Bytes[]
   readonly completed?: readonly Bytes[]
 }
 
-function decision({ act, halted = [], completed = [] }: Said): Decision {
+function decision({ act, halted = [], completed = [] }: DecisionFields): Decision {
   const wait: Act = { tag: 'wait', untilMs: null }
-  // Cast: of a decision only these three are read here.
+  // Only these three fields of a decision are read.
   return { act: act ?? wait, halted, completed } as unknown as Decision
 }
 
-function orders(said: Said, state: State, believed = plain): readonly Event[] {
-  return ordersOf(decision(said), state, believed)
+function eventsFor(fields: DecisionFields, state: State, trustState = plain): readonly Event[] {
+  return ordersOf(decision(fields), state, trustState)
 }
 
-/** Gives the machine its orders; each of them must have an effect. */
-function obey(world: World, said: Said, believed = plain): readonly string[] {
-  const given = orders(said, world.state, believed)
-  for (const event of given) world.tell(event)
+/** Applies a decision's events and returns their tags. Throws if any is ignored. */
+function apply(world: World, fields: DecisionFields, trustState = plain): readonly string[] {
+  const events = eventsFor(fields, world.state, trustState)
+  for (const event of events) world.tell(event)
   if (world.ignored.length > 0) throw new Error(`ignored: ${JSON.stringify(world.ignored)}`)
-  return given.map(({ tag }) => tag)
+  return events.map(({ tag }) => tag)
 }
 
 /** A machine on release A, with B fetched beside it and waiting for its turn. */
@@ -89,167 +89,167 @@ function upgraded(): World {
   return world
 }
 
-test('a decision to wait tells nothing, and so does one about what runs', (t) => {
+test('waiting, fetching the running release or undoing another emits nothing', (t) => {
   const world = installed(nameA)
-  t.alike(orders({}, world.state), [])
-  t.alike(orders({ act: { tag: 'fetch', release: idA } }, world.state), [])
-  t.alike(orders({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, world.state), [])
+  t.alike(eventsFor({}, world.state), [])
+  t.alike(eventsFor({ act: { tag: 'fetch', release: idA } }, world.state), [])
+  t.alike(eventsFor({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, world.state), [])
 })
 
 test('fetch asks for the release once', (t) => {
   const world = installed(nameA)
   const act: Act = { tag: 'fetch', release: idB }
-  t.alike(orders({ act }, world.state), [{ tag: 'want', release: nameB, kind: 'code' }])
-  t.alike(obey(world, { act }), ['want'])
-  t.alike(obey(world, { act }), [])
+  t.alike(eventsFor({ act }, world.state), [{ tag: 'want', release: nameB, kind: 'code' }])
+  t.alike(apply(world, { act }), ['want'])
+  t.alike(apply(world, { act }), [])
 })
 
-test('a release that was fetched and passed over makes room for the next', (t) => {
+test('fetching another release supersedes the waiting one', (t) => {
   const world = waiting()
   const act: Act = { tag: 'fetch', release: idC }
-  t.alike(obey(world, { act }), ['superseded', 'want'])
+  t.alike(apply(world, { act }), ['superseded', 'want'])
   t.is(world.state.op?.release, nameC)
 })
 
-test('while a hand-over is under way no other release is asked for', (t) => {
+test('no other release is requested during a handover', (t) => {
   const world = installed(nameA)
   upgrade(world, nameB)
   t.is(world.state.op?.state, 'trial')
-  t.alike(orders({ act: { tag: 'fetch', release: idC } }, world.state), [])
+  t.alike(eventsFor({ act: { tag: 'fetch', release: idC } }, world.state), [])
 })
 
-test('upgrade gives a waiting release its turn, and fetches what is not here', (t) => {
+test('upgrade fetches a missing release, then starts its cutover', (t) => {
   const world = installed(nameA)
   const act: Act = { tag: 'upgrade', release: idB, first: false }
-  t.alike(obey(world, { act }), ['want'])
-  t.alike(obey(world, { act }), ['go'])
-  t.alike(obey(world, { act }), [])
+  t.alike(apply(world, { act }), ['want'])
+  t.alike(apply(world, { act }), ['go'])
+  t.alike(apply(world, { act }), [])
   t.is(world.serving, nameB)
 })
 
-test('the one retry of a plan lifts the own failure first', (t) => {
+test('a retry first lifts the local quarantine', (t) => {
   const world = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(world, nameB)
   const act: Act = { tag: 'upgrade', release: idB, first: false }
-  t.alike(obey(world, { act }), ['retry', 'want'])
+  t.alike(apply(world, { act }), ['retry', 'want'])
   t.is(world.state.op?.state, 'waiting')
 })
 
-test('a halt drops what waits, once, and is noted by who never had it (S78)', (t) => {
+test('a halt drops a waiting release and is recorded even if never fetched (S78)', (t) => {
   const world = waiting()
   const halted = [idB]
-  t.alike(orders({ halted }, world.state), [{ tag: 'halted', release: nameB, why: 'halted' }])
-  obey(world, { halted })
+  t.alike(eventsFor({ halted }, world.state), [{ tag: 'halted', release: nameB, why: 'halted' }])
+  apply(world, { halted })
   t.is(world.state.op, null)
-  t.alike(obey(world, { halted }), [], 'announced a thousand times, it is noted once')
+  t.alike(apply(world, { halted }), [], 'recorded once')
   const other = installed(nameA)
-  t.alike(obey(other, { halted: [idB, idC] }), ['halted', 'halted'])
-  t.alike(obey(other, { halted: [idB, idC] }), [])
+  t.alike(apply(other, { halted: [idB, idC] }), ['halted', 'halted'])
+  t.alike(apply(other, { halted: [idB, idC] }), [])
 })
 
-test('an abort is told as one', (t) => {
+test('an abort is distinguished from a halt', (t) => {
   const abort = signControl(network.id, makeControl(network.id, idB, { action: 'abort' }))
-  const [order] = orders({ halted: [idB] }, installed(nameA).state, believing(abort))
+  const [order] = eventsFor({ halted: [idB] }, installed(nameA).state, trustStateOf(abort))
   t.alike(order, { tag: 'halted', release: nameB, why: 'aborted' })
 })
 
-test('who runs a halted release hears when to go back, once', (t) => {
+test('a halted running release gets one undo', (t) => {
   const world = upgraded()
   const atMs = world.nowMs + MINUTE
-  const said: Said = {
+  const fields: DecisionFields = {
     halted: [idB],
     act: { tag: 'undo', release: idB, atMs, why: 'halted' }
   }
-  t.alike(obey(world, said), ['undo'])
-  t.alike(obey(world, said), [])
+  t.alike(apply(world, fields), ['undo'])
+  t.alike(apply(world, fields), [])
   world.pass(2 * MINUTE)
   t.is(world.serving, nameA)
-  t.alike(obey(world, { halted: [idB] }), [])
+  t.alike(apply(world, { halted: [idB] }), [])
 })
 
-test('a take-back under way, and one that found no way, are not told to undo', (t) => {
+test('a stuck release gets no undo', (t) => {
   const world = new World()
   upgrade(world, nameA)
   world.tell({ tag: 'unhealthy', slot: 'a' })
   t.is(world.state.op?.state, 'stuck')
   const atMs = world.nowMs
   const act: Act = { tag: 'undo', release: idA, atMs, why: 'aborted' }
-  t.alike(orders({ halted: [idA], act }, world.state), [])
+  t.alike(eventsFor({ halted: [idA], act }, world.state), [])
 })
 
-test('a quorum that lifts a halt ends its quarantine and a take-back that is not due', (t) => {
+test('lifting a halt ends its quarantine and cancels a pending rollback', (t) => {
   const noted = installed(nameA)
-  obey(noted, { halted: [idB] })
-  t.alike(orders({}, noted.state), [{ tag: 'resume', release: nameB, by: 'quorum' }])
-  t.alike(obey(noted, {}), ['resume'])
-  t.alike(obey(noted, {}), [])
+  apply(noted, { halted: [idB] })
+  t.alike(eventsFor({}, noted.state), [{ tag: 'resume', release: nameB, by: 'quorum' }])
+  t.alike(apply(noted, {}), ['resume'])
+  t.alike(apply(noted, {}), [])
   const going = upgraded()
   const atMs = going.nowMs + HOUR
-  obey(going, { halted: [idB], act: { tag: 'undo', release: idB, atMs, why: 'halted' } })
-  t.alike(obey(going, {}), ['resume'])
+  apply(going, { halted: [idB], act: { tag: 'undo', release: idB, atMs, why: 'halted' } })
+  t.alike(apply(going, {}), ['resume'])
   t.is(going.state.undo, null)
-  t.alike(obey(going, {}), [])
+  t.alike(apply(going, {}), [])
 })
 
-test('what was seen here is not lifted by the fleet (S78)', (t) => {
+test('the fleet does not lift a local quarantine (S78)', (t) => {
   const world = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(world, nameB)
-  t.alike(obey(world, {}), [])
+  t.alike(apply(world, {}), [])
   t.is(world.state.quarantine[0]?.active, true)
 })
 
-test('a completion is told to who runs it, and to who failed once', (t) => {
+test('completion applies to a running release and to one that failed once', (t) => {
   const world = upgraded()
-  t.alike(obey(world, { completed: [idB] }), ['completed'])
+  t.alike(apply(world, { completed: [idB] }), ['completed'])
   t.is(world.state.lastGood, nameB)
-  t.alike(obey(world, { completed: [idB] }), [])
+  t.alike(apply(world, { completed: [idB] }), [])
   const failed = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(failed, nameB)
-  t.alike(obey(failed, { completed: [idB] }), ['completed'])
+  t.alike(apply(failed, { completed: [idB] }), ['completed'])
   t.is(failed.state.quarantine[0]?.active, false)
   upgrade(failed, nameB)
-  t.alike(orders({ completed: [idB] }, failed.state), [], 'twice is enough')
+  t.alike(eventsFor({ completed: [idB] }, failed.state), [], 'no third attempt')
 })
 
-test('what an operator left by hand stays left when the fleet completes it', (t) => {
+test('completion does not reverse an operator rollback', (t) => {
   const world = upgraded()
   world.tell({ tag: 'rollback' })
   t.is(world.serving, nameA)
-  t.alike(orders({ completed: [idB] }, world.state), [])
+  t.alike(eventsFor({ completed: [idB] }, world.state), [])
 })
 
-test('a release that a newer one ends is dropped while it waits, and keeps its way back', (t) => {
+test('a superseded release is dropped if waiting, or keeps its predecessor if running', (t) => {
   const fix = release(5, { supersedes: idB })
-  t.alike(obey(waiting(), {}, believing(fix)), ['superseded'])
+  t.alike(apply(waiting(), {}, trustStateOf(fix)), ['superseded'])
   const world = upgraded()
-  t.alike(obey(world, {}, believing(fix)), ['superseded'])
+  t.alike(apply(world, {}, trustStateOf(fix)), ['superseded'])
   t.ok(world.state.gcAt !== null, 'the predecessor stays a day')
-  t.alike(obey(world, {}, believing(fix)), [])
+  t.alike(apply(world, {}, trustStateOf(fix)), [])
 })
 
-test('a release is ended once by all that name it, and by no older one', (t) => {
-  const twice = believing(release(5, { supersedes: idB }), release(6, { fixes: idB }))
-  t.alike(obey(waiting(), {}, twice), ['superseded'], 'said twice, told once')
-  const older = believing(release(1, { supersedes: idB }))
-  t.alike(obey(waiting(), {}, older), [])
+test('a release is superseded once, and only by newer ones', (t) => {
+  const twice = trustStateOf(release(5, { supersedes: idB }), release(6, { fixes: idB }))
+  t.alike(apply(waiting(), {}, twice), ['superseded'], 'one event')
+  const older = trustStateOf(release(1, { supersedes: idB }))
+  t.alike(apply(waiting(), {}, older), [])
 })
 
-test('a floor bars the way back below it, once (S102)', (t) => {
-  const believed = believing(release(5, { floor: { tag: 'release', id: idB } }))
+test('a floor bars rollback below it, once (S102)', (t) => {
+  const trustState = trustStateOf(release(5, { floor: { tag: 'release', id: idB } }))
   const world = upgraded()
-  t.alike(orders({}, world.state, believed), [{ tag: 'floor', barred: [nameA], dead: [] }])
-  obey(world, {}, believed)
-  t.alike(obey(world, {}, believed), [])
-  t.alike(obey(world, {}), ['floor'], 'and the way is free again when the floor is lifted')
+  t.alike(eventsFor({}, world.state, trustState), [{ tag: 'floor', barred: [nameA], dead: [] }])
+  apply(world, {}, trustState)
+  t.alike(apply(world, {}, trustState), [])
+  t.alike(apply(world, {}), ['floor'], 'lifting the floor is applied too')
 })
 
-test('a journal that cannot be read is told nothing but floors', (t) => {
+test('a damaged journal suppresses upgrade, halt and completion events', (t) => {
   const state: State = { ...waiting().state, fault: 'JOURNAL_DAMAGED' }
   const act: Act = { tag: 'upgrade', release: idB, first: false }
-  t.alike(orders({ act, halted: [idC], completed: [idA] }, state), [])
+  t.alike(eventsFor({ act, halted: [idC], completed: [idA] }, state), [])
 })
 
-/** Machines in all the states that a look can meet. */
+/** The cutover states that a reconcile can encounter. */
 const machines: Readonly<Record<string, () => State>> = {
   empty: () => emptyState,
   installed: () => installed(nameA).state,
@@ -285,41 +285,41 @@ const machines: Readonly<Record<string, () => State>> = {
   damaged: () => ({ ...upgraded().state, fault: 'JOURNAL_NEWER' as const })
 }
 
-test('telling the machine twice tells it nothing the second time', (t) => {
-  const beliefs = [
+test('applying a decision is idempotent', (t) => {
+  const trustStates = [
     plain,
-    believing(release(5, { supersedes: idB })),
-    believing(release(5, { fixes: idA, floor: { tag: 'release', id: idB } }))
+    trustStateOf(release(5, { supersedes: idB })),
+    trustStateOf(release(5, { fixes: idA, floor: { tag: 'release', id: idB } }))
   ]
-  let told = 0
+  let effective = 0
   assert(
     property(
       record({
         machine: constantFrom(...Object.keys(machines)),
-        believed: constantFrom(...beliefs),
+        believed: constantFrom(...trustStates),
         halted: subarray([...ids]),
         completed: subarray([...ids]),
         undoes: constantFrom(null, ...ids)
       }),
-      ({ machine, believed, halted, completed, undoes }) => {
+      ({ machine, believed: trustState, halted, completed, undoes }) => {
         const isHalted = undoes !== null && halted.includes(undoes)
         const act: Act = isHalted
           ? { tag: 'undo', release: undoes, atMs: testNowMs + HOUR, why: 'halted' }
           : { tag: 'wait', untilMs: null }
         const ended = completed.filter((id) => !halted.includes(id))
-        const said = { act, halted, completed: ended }
+        const fields = { act, halted, completed: ended }
         let state = machines[machine]!()
-        for (const event of orders(said, state, believed)) {
+        for (const event of eventsFor(fields, state, trustState)) {
           const next = step(state, event, testNowMs)
-          // Only what an order before it in the same breath has done already may be in vain.
-          if (!next.ignored) told++
+          // An event may be ignored when an earlier one in the batch had the same effect.
+          if (!next.ignored) effective++
           state = next.state
         }
-        const again = orders(said, state, believed)
+        const again = eventsFor(fields, state, trustState)
         if (again.length > 0) throw new Error(`${machine}: ${JSON.stringify(again)}`)
       }
     ),
     { numRuns: 300 }
   )
-  t.ok(told > 100, `${told} orders had an effect`)
+  t.ok(effective > 100, `${effective} events had an effect`)
 })

@@ -1,10 +1,10 @@
-// The one loop of a node: deeds in order, one at a time, and none after one that failed.
+// The node's task queue runs tasks serially and stops after the first failure.
 import test from 'brittle'
 import { OtaError } from '../../lib/base/errors.ts'
 import { Queue } from '../../lib/node/queue.ts'
 
-/** A deed that goes on when it is told to. */
-function gate(): { readonly opened: Promise<void>; open: () => void } {
+/** A promise that the test resolves by hand. */
+function latch(): { readonly opened: Promise<void>; open: () => void } {
   let open = noop
   const opened = new Promise<void>((resolve) => {
     open = resolve
@@ -14,13 +14,13 @@ function gate(): { readonly opened: Promise<void>; open: () => void } {
 
 function noop(): void {}
 
-function never(error: unknown): void {
+function rethrow(error: unknown): void {
   throw error
 }
 
-test('deeds run one at a time in the order asked for, however long each takes', async (t) => {
-  const queue = new Queue(never)
-  const first = gate()
+test('tasks run one at a time in submission order', async (t) => {
+  const queue = new Queue(rethrow)
+  const first = latch()
   const done: string[] = []
   queue.push(async () => {
     await first.opened
@@ -31,13 +31,13 @@ test('deeds run one at a time in the order asked for, however long each takes', 
     done.push('c')
     return done.length
   })
-  t.alike(done, [], 'nobody passes the first')
+  t.alike(done, [], 'later tasks wait for the first')
   first.open()
   t.is(await last, 3)
   t.alike(done, ['a', 'b', 'c'])
 })
 
-test('what a deed throws reaches `failed` once, and nothing follows it', async (t) => {
+test('a task error is reported once and stops the queue', async (t) => {
   const failures: unknown[] = []
   const queue = new Queue((error) => failures.push(error))
   const done: string[] = []
@@ -50,12 +50,12 @@ test('what a deed throws reaches `failed` once, and nothing follows it', async (
     queue.add(async () => void done.push('asked')),
     /the journal cannot be written/
   )
-  t.alike(done, [], 'a step that could not be journaled is not followed by another')
+  t.alike(done, [], 'no later task ran')
   t.alike(failures, [full])
   await queue.close()
 })
 
-test('who asked for a deed hears why it failed, and so does the process', async (t) => {
+test('a task error reaches both the caller and the failure handler', async (t) => {
   const failures: unknown[] = []
   const queue = new Queue((error) => failures.push(error))
   const broken = queue.add(async () => {
@@ -65,9 +65,9 @@ test('who asked for a deed hears why it failed, and so does the process', async 
   t.is(failures.length, 1)
 })
 
-test('closed, a queue ends what is under way and takes nothing new', async (t) => {
-  const queue = new Queue(never)
-  const first = gate()
+test('closing finishes the running task and drops new ones', async (t) => {
+  const queue = new Queue(rethrow)
+  const first = latch()
   const done: string[] = []
   queue.push(async () => {
     await first.opened
@@ -81,7 +81,7 @@ test('closed, a queue ends what is under way and takes nothing new', async (t) =
   t.alike(done, ['ended'])
 })
 
-test('a failure after closing is no failure of the node', async (t) => {
+test('a failure after closing is not reported', async (t) => {
   const failures: unknown[] = []
   const queue = new Queue((error) => failures.push(error))
   queue.push(async () => {

@@ -1,4 +1,4 @@
-// A newer release that waits behind a rollout is named, whether or not this node is through it.
+// Reporting of a release that is queued behind a rollout, before and after this node upgrades.
 import test from 'brittle'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
 import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
@@ -13,31 +13,31 @@ const [first, second, third, fourth] = [1, 2, 3, 4].map((seq) =>
 ) as [never, never, never, never]
 
 test('S69 status and why name the release that waits behind a rollout', async (t) => {
-  const it = await Box.open(network)
-  t.teardown(() => it.close())
-  await it.take(network.first, first)
-  await it.node.attach()
-  await it.run(20 * MINUTE)
-  await it.take(second)
-  await it.run(SECOND)
-  t.is((await it.node.status()).queued, null)
-  t.absent('queued' in (await it.node.why(null)))
+  const harness = await Box.open(network)
+  t.teardown(() => harness.close())
+  await harness.take(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  await harness.take(second)
+  await harness.run(SECOND)
+  t.is((await harness.node.status()).queued, null)
+  t.absent('queued' in (await harness.node.why(null)))
 
-  await it.take(third, fourth)
-  await it.run(SECOND)
-  const { queued } = await it.node.status()
+  await harness.take(third, fourth)
+  await harness.run(SECOND)
+  const { queued } = await harness.node.status()
   const release = toName(idOfStatement(fourth))
   t.alike([queued?.release, queued?.label], [release, '4.0.0'], 'the third is passed over')
   t.ok(/^waits behind 2\.0\.0, for .+ at least$/.test(queued?.text ?? ''), queued?.text)
-  const why = await it.node.why(null)
-  t.alike([why.label, why.queued], ['2.0.0', queued], 'beside what the live one waits for')
-  t.absent('queued' in (await it.node.why(release)), 'it says so itself')
+  const why = await harness.node.why(null)
+  t.alike([why.label, why.queued], ['2.0.0', queued], 'shown with the active rollout')
+  t.absent('queued' in (await harness.node.why(release)), 'not repeated in its own view')
 
-  await it.run(20 * MINUTE)
-  t.is(it.node.runs(), toName(idOfStatement(second)))
-  t.is((await it.node.why(null)).first, 'queue')
-  t.is((await it.node.status()).queued?.release, release, 'also while the live one runs here')
-  await it.run(4 * HOUR)
-  t.is(it.node.runs(), release)
-  t.is((await it.node.status()).queued, null)
+  await harness.run(20 * MINUTE)
+  t.is(harness.node.runs(), toName(idOfStatement(second)))
+  t.is((await harness.node.why(null)).first, 'queue')
+  t.is((await harness.node.status()).queued?.release, release, 'still shown after upgrading')
+  await harness.run(4 * HOUR)
+  t.is(harness.node.runs(), release)
+  t.is((await harness.node.status()).queued, null)
 })

@@ -1,5 +1,5 @@
-// A node is asked by its operator to take a release: what stands against it is refused by code,
-// what only takes its time is not. Real statements, real decisions, the views of the daemon.
+// `ota-node apply` refuses a blocked release with an error code, but accepts one that is only
+// waiting.
 import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -21,7 +21,7 @@ import { nodePair } from '../tools/people.ts'
 import { World } from '../rollout/world.ts'
 
 const policy = readPolicyFile({ plan: 'small' }, { nodes: 3 }).policy
-const nothing = { connections: 0, lost: 0 } as never
+const noTraffic = { connections: 0, lost: 0 } as never
 
 /** Three nodes on the first of two releases. */
 function fleet(): { readonly world: World; readonly first: Bytes; readonly next: Bytes } {
@@ -32,7 +32,7 @@ function fleet(): { readonly world: World; readonly first: Bytes; readonly next:
   return { world, first, next: world.release(2, policy) }
 }
 
-interface Twist {
+interface Overrides {
   readonly self?: Partial<SelfFacts>
   readonly network?: Partial<DecideInput['network']>
   readonly node?: Partial<DecideInput['node']>
@@ -41,13 +41,13 @@ interface Twist {
   readonly doubled?: number
 }
 
-/** What the daemon of the first node would show now. */
-function shownBy(world: World, twist: Twist = {}): Shown {
+/** The status snapshot of the first node. */
+function snapshotOf(world: World, overrides: Overrides = {}): Shown {
   const base = world.inputOf(world.nodes[0]!)
-  const nowMs = twist.nowMs ?? base.nowMs
-  const self = { ...base.self, ...twist.self }
-  const node = { ...base.node, ...twist.node }
-  const network = { ...base.network, ...twist.network }
+  const nowMs = overrides.nowMs ?? base.nowMs
+  const self = { ...base.self, ...overrides.self }
+  const node = { ...base.node, ...overrides.node }
+  const network = { ...base.network, ...overrides.network }
   const { running } = node
   const pointer = running === null ? null : { release: toName(running), prev: null }
   return {
@@ -70,8 +70,8 @@ function shownBy(world: World, twist: Twist = {}): Shown {
       platform: self.platform,
       attest: self.attest ?? 0
     },
-    // Cast: of the pointer only the two names are read here.
-    state: { ...emptyState, pointer, held: self.hold, ...twist.state } as State,
+    // Only these two pointer fields are read.
+    state: { ...emptyState, pointer, held: self.hold, ...overrides.state } as State,
     remembered: {
       treatment: null,
       attempts: {},
@@ -91,23 +91,23 @@ function shownBy(world: World, twist: Twist = {}): Shown {
       routed: null,
       armed: null,
       listens: {},
-      traffic: { a: nothing, b: nothing },
+      traffic: { a: noTraffic, b: noTraffic },
       refused: 0
     },
     wire: { peers: () => [], address: () => null },
     member: true,
-    doubled: twist.doubled ?? 0,
+    doubled: overrides.doubled ?? 0,
     alarms: [],
     coming: null,
     lacks: new Map()
   }
 }
 
-function codeFor(shown: Shown, id: Bytes): string | null {
-  return refusalOf(whyOf(shown, id), { tellsOnly: tellsOnly(shown, id) })?.code ?? null
+function codeFor(snapshot: Shown, id: Bytes): string | null {
+  return refusalOf(whyOf(snapshot, id), { tellsOnly: tellsOnly(snapshot, id) })?.code ?? null
 }
 
-/** Nothing is met of these. */
+/** A view in which all these conditions are unmet. */
 function failing(ids: readonly string[]): WhyView {
   const conditions = ids.map((id) => ({ id, ok: false, text: id }))
   const plain = {
@@ -121,87 +121,87 @@ function failing(ids: readonly string[]): WhyView {
   return { ...plain, nextAtMs: null, conditions }
 }
 
-test('what only waits for its place, its window of the plan or a bake is not refused', (t) => {
+test('a release that is only waiting for its turn is not refused', (t) => {
   const { world, next } = fleet()
-  const shown = shownBy(world)
-  t.is(codeFor(shown, next), null)
-  t.ok(whyOf(shown, next).first !== null, 'although it waits')
-  t.is(codeFor(shownBy(world, { self: { level: 'stage' } }), next), null, 'apply is the answer')
+  const snapshot = snapshotOf(world)
+  t.is(codeFor(snapshot, next), null)
+  t.ok(whyOf(snapshot, next).first !== null, 'although it waits')
+  t.is(codeFor(snapshotOf(world, { self: { level: 'stage' } }), next), null, 'level stage')
 })
 
-test('an operator who asks for a release that may not start hears the code of the reason', (t) => {
+test('a blocked release is refused with the code of the reason', (t) => {
   const { world, first, next } = fleet()
-  t.is(codeFor(shownBy(world, { self: { hold: true } }), next), 'HELD')
-  t.is(codeFor(shownBy(world, { self: { level: 'notify' } }), next), 'HELD')
-  t.is(codeFor(shownBy(world, { self: { platform: 'darwin-arm64' } }), next), 'NOT_ELIGIBLE')
+  t.is(codeFor(snapshotOf(world, { self: { hold: true } }), next), 'HELD')
+  t.is(codeFor(snapshotOf(world, { self: { level: 'notify' } }), next), 'HELD')
+  t.is(codeFor(snapshotOf(world, { self: { platform: 'darwin-arm64' } }), next), 'NOT_ELIGIBLE')
   const own = { release: next, why: 'own', retryAtMs: null } as const
-  t.is(codeFor(shownBy(world, { node: { quarantine: [own] } }), next), 'QUARANTINED')
+  t.is(codeFor(snapshotOf(world, { node: { quarantine: [own] } }), next), 'QUARANTINED')
   const expiresMs = world.believed.trust!.body.expiresMs
-  t.is(codeFor(shownBy(world, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
-  const fast = shownBy(world, { network: { clockSkewMs: 2 * HOUR } })
+  t.is(codeFor(snapshotOf(world, { nowMs: expiresMs + 1 }), next), 'TRUST_EXPIRED')
+  const fast = snapshotOf(world, { network: { clockSkewMs: 2 * HOUR } })
   t.is(codeFor(fast, next), 'CLOCK_SKEW')
   t.ok(statusOf(fast).alarms.includes('CLOCK_SKEW'), 'and status shows it')
-  const isTold = (clockSkewMs: number): boolean =>
-    statusOf(shownBy(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
-  t.ok(isTold(-6 * MINUTE), 'ahead of all others, nobody hears this node')
-  t.absent(isTold(6 * MINUTE) || isTold(-4 * MINUTE))
-  const upgraded = shownBy(world, { node: { running: next } })
-  t.is(codeFor(upgraded, first), 'ROLLBACK_REFUSED', 'order never falls (S41)')
+  const raisesAlarm = (clockSkewMs: number): boolean =>
+    statusOf(snapshotOf(world, { network: { clockSkewMs } })).alarms.includes('CLOCK_SKEW')
+  t.ok(raisesAlarm(-6 * MINUTE), 'a clock ahead of its peers raises the alarm')
+  t.absent(raisesAlarm(6 * MINUTE) || raisesAlarm(-4 * MINUTE))
+  const upgraded = snapshotOf(world, { node: { running: next } })
+  t.is(codeFor(upgraded, first), 'ROLLBACK_REFUSED', 'no downgrade (S41)')
 })
 
-test('S79 a program that speaks no protocol of its network any more waits for its update', (t) => {
+test('S79 a daemon outside the protocol range of its network is blocked', (t) => {
   const gone = wireVersions.high + 1
   const world = new World({ nodes: 3, trust: { protoLow: gone, protoHigh: gone } })
   const next = world.release(1, policy)
-  const shown = shownBy(world)
-  t.is(codeFor(shown, next), 'PROTOCOL_RANGE')
-  t.ok(whyOf(shown, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
-  const { alarms, worst } = statusOf(shown)
+  const snapshot = snapshotOf(world)
+  t.is(codeFor(snapshot, next), 'PROTOCOL_RANGE')
+  t.ok(whyOf(snapshot, next).conditions[0]?.text.includes(`gossip protocol ${gone}`))
+  const { alarms, worst } = statusOf(snapshot)
   t.alike([alarms, worst], [['PROTOCOL_RANGE'], 'PROTOCOL_RANGE'])
-  t.alike(statusOf(shownBy(fleet().world)).alarms, [])
+  t.alike(statusOf(snapshotOf(fleet().world)).alarms, [])
 })
 
 test('a first install waits until sources agree on the newest trust (TRUST_UNSETTLED)', (t) => {
   const world = new World({ nodes: 3 })
   const next = world.release(1, policy)
   const fresh = { node: { running: null }, network: { trustSettled: false } }
-  t.is(codeFor(shownBy(world, fresh), next), 'TRUST_UNSETTLED')
-  t.is(codeFor(shownBy(world, { node: { running: null } }), next), null)
+  t.is(codeFor(snapshotOf(world, fresh), next), 'TRUST_UNSETTLED')
+  t.is(codeFor(snapshotOf(world, { node: { running: null } }), next), null)
 })
 
 test('a pause, an abort and an unfinished rollout before it refuse by code', (t) => {
   const { world, next } = fleet()
   world.run(30 * SECOND)
   const later = world.release(3, policy)
-  t.is(codeFor(shownBy(world), later), 'QUEUED')
-  const byHand = { tellsOnly: false, now: true }
-  t.is(refusalOf(whyOf(shownBy(world), later), byHand), null, 'apply --now waits for none')
+  t.is(codeFor(snapshotOf(world), later), 'QUEUED')
+  const applyNow = { tellsOnly: false, now: true }
+  t.is(refusalOf(whyOf(snapshotOf(world), later), applyNow), null, 'apply --now skips the queue')
   world.control(next, { action: 'pause' })
-  t.is(codeFor(shownBy(world), next), 'PAUSED')
+  t.is(codeFor(snapshotOf(world), next), 'PAUSED')
   world.control(next, { action: 'abort' })
-  t.is(codeFor(shownBy(world), next), 'HALTED')
+  t.is(codeFor(snapshotOf(world), next), 'HALTED')
 })
 
 test('a slot that two keys claim is an alarm of the node (SLOT_CLASH)', (t) => {
   const { world } = fleet()
-  t.absent(statusOf(shownBy(world)).alarms.includes('SLOT_CLASH'))
-  t.ok(statusOf(shownBy(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
+  t.absent(statusOf(snapshotOf(world)).alarms.includes('SLOT_CLASH'))
+  t.ok(statusOf(snapshotOf(world, { doubled: 1 })).alarms.includes('SLOT_CLASH'))
 })
 
-test('every condition has a code or ends by itself, and the first that has one is said', (t) => {
-  const standing = { tellsOnly: false }
-  const free = conditionOrder.filter((id) => refusalOf(failing([id]), standing) === null)
+test('each condition either has a code or only delays, and the first code wins', (t) => {
+  const options = { tellsOnly: false }
+  const free = conditionOrder.filter((id) => refusalOf(failing([id]), options) === null)
   const waits = ['level', 'window', 'consent', 'weight', 'tier', 'place', 'shadow', 'gate']
   t.alike(free, [...waits, 'jitter', 'space', 'ready'])
-  t.is(refusalOf(failing(['place', 'floor', 'pause']), standing)?.code, 'ROLLBACK_REFUSED')
+  t.is(refusalOf(failing(['place', 'floor', 'pause']), options)?.code, 'ROLLBACK_REFUSED')
   const forked = { id: 'trust', ok: false, text: 'two trusts', code: 'TRUST_FORK' } as const
   const why: WhyView = { ...failing([]), conditions: [forked] }
-  t.is(refusalOf(why, standing)?.code, 'TRUST_FORK', 'what fails in several ways says which')
-  t.is(refusalOf(failing([]), standing), null)
+  t.is(refusalOf(why, options)?.code, 'TRUST_FORK', 'a condition can carry its own code')
+  t.is(refusalOf(failing([]), options), null)
 })
 
 test('status counts the requests cut in both proxies', (t) => {
-  const shown = shownBy(fleet().world)
+  const snapshot = snapshotOf(fleet().world)
   const slot = {
     release: 'r',
     tree: 'r',
@@ -219,10 +219,10 @@ test('status counts the requests cut in both proxies', (t) => {
   } as const
   const relayed = { connections: 1, open: 0, lost: 1 }
   const launcher = {
-    ...shown.launcher,
+    ...snapshot.launcher,
     slots: { a: slot, b: slot },
     traffic: { a: relayed, b: relayed },
     hold: { passed: 0, held: 0, lost: 5, turnedAway: 0 }
   }
-  t.is(statusOf({ ...shown, launcher }).app?.lost, 7)
+  t.is(statusOf({ ...snapshot, launcher }).app?.lost, 7)
 })

@@ -1,5 +1,4 @@
-// What a node remembers of its own upgrades, over whole stories of the upgrade machine: each step
-// of a machine on paper is handed on as the conductor does it.
+// The node's persisted record of its upgrades, updated after each cutover step.
 import test from 'brittle'
 import { unreachable } from '../../lib/base/assert.ts'
 import { HOUR } from '../../lib/base/units.ts'
@@ -14,7 +13,7 @@ import { installed } from '../cutover/upgrades.ts'
 import { releaseA, releaseB, releaseC, type World } from '../cutover/world.ts'
 import type { Rules } from '../cutover/rules.ts'
 
-const nothing: Remembered = {
+const initial: Remembered = {
   treatment: null,
   attempts: {},
   cores: [],
@@ -24,9 +23,9 @@ const nothing: Remembered = {
   restarted: null
 }
 
-/** A node on `releaseA`, and what it remembers of what comes next. */
-class Story {
-  remembered: Remembered = nothing
+/** A node on `releaseA` that tracks its persisted state. */
+class Scenario {
+  remembered: Remembered = initial
   resume = 0
   readonly world: World
 
@@ -34,7 +33,7 @@ class Story {
     this.world = installed(releaseA, rules)
   }
 
-  /** One event and all that follows from it, as the machine on paper answers its commands. */
+  /** Dispatches an event and all events that result from it. */
   tell(event: Event): void {
     const events = [event]
     for (let at = 0; at < events.length; at++) {
@@ -45,7 +44,7 @@ class Story {
         resumeOf: () => this.resume
       })
       this.world.state = next.state
-      for (const command of next.commands) events.push(...answers(command, this.world.rules))
+      for (const command of next.commands) events.push(...respond(command, this.world.rules))
     }
   }
 
@@ -73,7 +72,7 @@ class Story {
   }
 }
 
-function answers(command: Command, rules: Rules): readonly Event[] {
+function respond(command: Command, rules: Rules): readonly Event[] {
   switch (command.tag) {
     case 'preflight':
       return [{ tag: 'preflighted', op: command.op }]
@@ -92,10 +91,10 @@ function answers(command: Command, rules: Rules): readonly Event[] {
     case 'confirm':
       return [{ tag: 'confirmed', op: command.op }]
     case 'start': {
-      const how = rules.start?.[command.release] ?? 'healthy'
+      const outcome = rules.start?.[command.release] ?? 'healthy'
       const { slot } = command
-      if (how === 'exit') return [{ tag: 'exited', slot, restarting: false }]
-      return [{ tag: how === 'healthy' ? 'healthy' : 'start-timeout', slot }]
+      if (outcome === 'exit') return [{ tag: 'exited', slot, restarting: false }]
+      return [{ tag: outcome === 'healthy' ? 'healthy' : 'start-timeout', slot }]
     }
     case 'end':
       return [{ tag: 'ended', slot: command.slot }]
@@ -126,159 +125,159 @@ function answers(command: Command, rules: Rules): readonly Event[] {
 }
 
 test('a good upgrade is a treatment that goes on after the commit', (t) => {
-  const story = new Story()
-  story.resume = 3
-  story.upgrade(releaseB)
-  const { nowMs } = story.world
-  t.is(story.treatment, 'b running 0 none')
-  t.is(story.remembered.treatment?.startedMs, nowMs)
-  t.is(story.remembered.treatment?.resume, 3)
-  story.pass(HOUR)
-  t.is(story.world.state.op, null, 'committed')
-  t.is(story.treatment, 'b running 0 none')
-  t.is(story.remembered.treatment?.startedMs, nowMs, 'its age counts from the start')
-  t.alike(story.remembered.attempts, { [releaseB]: 1 })
+  const scenario = new Scenario()
+  scenario.resume = 3
+  scenario.upgrade(releaseB)
+  const { nowMs } = scenario.world
+  t.is(scenario.treatment, 'b running 0 none')
+  t.is(scenario.remembered.treatment?.startedMs, nowMs)
+  t.is(scenario.remembered.treatment?.resume, 3)
+  scenario.pass(HOUR)
+  t.is(scenario.world.state.op, null, 'committed')
+  t.is(scenario.treatment, 'b running 0 none')
+  t.is(scenario.remembered.treatment?.startedMs, nowMs, 'its age counts from the start')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
 })
 
-test('a release that exits before it serves failed once, and is compared from that moment', (t) => {
-  const story = new Story({ start: { [releaseB]: 'exit' } })
-  story.upgrade(releaseB)
-  t.is(story.treatment, 'b failed 1 crash-loop')
-  t.is(story.remembered.treatment?.startedMs, story.world.nowMs)
-  t.alike(story.remembered.attempts, { [releaseB]: 1 })
-  t.is(story.world.state.pointer?.release, releaseA)
+test('an exit before serving is recorded as a failed treatment', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b failed 1 crash-loop')
+  t.is(scenario.remembered.treatment?.startedMs, scenario.world.nowMs)
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
+  t.is(scenario.world.state.pointer?.release, releaseA)
 })
 
-test('a take-back in the trial keeps the time at which the new version took charge', (t) => {
-  const story = new Story()
-  story.upgrade(releaseB)
-  const startedMs = story.world.nowMs
-  story.pass(20_000)
-  story.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(story.treatment, 'b failed 1 health')
-  t.is(story.remembered.treatment?.startedMs, startedMs)
-  t.is(story.world.state.pointer?.release, releaseA)
+test('a rollback during the trial keeps the activation time', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  const startedMs = scenario.world.nowMs
+  scenario.pass(20_000)
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.treatment, 'b failed 1 health')
+  t.is(scenario.remembered.treatment?.startedMs, startedMs)
+  t.is(scenario.world.state.pointer?.release, releaseA)
 })
 
-test('a start that takes too long is an illness, and an early exit a crash', (t) => {
-  const slow = new Story({ start: { [releaseB]: 'timeout' } })
+test('a start timeout has cause health, and an early exit has cause crash-loop', (t) => {
+  const slow = new Scenario({ start: { [releaseB]: 'timeout' } })
   slow.upgrade(releaseB)
   t.is(slow.treatment, 'b failed 1 health')
-  const short = new Story()
+  const short = new Scenario()
   short.upgrade(releaseB)
   short.tell({ tag: 'exited', slot: 'b', restarting: false })
   t.is(short.treatment, 'b failed 1 crash-loop')
 })
 
-test('the one retry counts on: good after a failure, or failed twice', (t) => {
-  const story = new Story({ start: { [releaseB]: 'exit' } })
-  story.upgrade(releaseB)
-  story.world.rules = {}
-  story.tell({ tag: 'retry', release: releaseB })
-  story.upgrade(releaseB)
-  t.is(story.treatment, 'b running 1 none', 'the first failure is not forgotten')
-  t.alike(story.remembered.attempts, { [releaseB]: 2 })
-  story.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(story.treatment, 'b failed 2 health')
+test('a retry continues the failure count', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  scenario.world.rules = {}
+  scenario.tell({ tag: 'retry', release: releaseB })
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b running 1 none', 'the first failure is not forgotten')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 2 })
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.treatment, 'b failed 2 health')
 })
 
-test('a cause that lies with the machine is no failure of the release', (t) => {
-  const story = new Story({ start: { [releaseB]: 'exit' } })
-  story.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  const { op } = story.world.state
-  story.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
-  t.is(story.treatment, 'none')
-  t.alike(story.remembered.attempts, {}, 'it was never started')
-  const bad = new Story({ start: { [releaseB]: 'exit' } })
+test('a host failure is not recorded against the release', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  const { op } = scenario.world.state
+  scenario.tell({ tag: 'failed', op: op!.op, reason: 'disk' })
+  t.is(scenario.treatment, 'none')
+  t.alike(scenario.remembered.attempts, {}, 'it was never started')
+  const bad = new Scenario({ start: { [releaseB]: 'exit' } })
   bad.tell({ tag: 'unhealthy', slot: 'a' })
   bad.upgrade(releaseB)
   t.is(bad.treatment, 'none', 'the old version was bad before (S76)')
   t.alike(bad.remembered.attempts, { [releaseB]: 1 })
 })
 
-test('a retry that the machine prevents leaves the first failure as it was', (t) => {
-  const story = new Story({ start: { [releaseB]: 'exit' } })
-  story.upgrade(releaseB)
-  const first = story.remembered.treatment
-  story.tell({ tag: 'retry', release: releaseB })
-  story.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  story.tell({ tag: 'failed', op: story.world.state.op!.op, reason: 'disk' })
-  t.alike(story.remembered.treatment, first)
-  story.pass(HOUR)
-  story.upgrade(releaseB)
-  t.is(story.treatment, 'b failed 2 crash-loop', 'so that the second one is told as the second')
+test('a retry that fails because of the host keeps the first failure', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  const first = scenario.remembered.treatment
+  scenario.tell({ tag: 'retry', release: releaseB })
+  scenario.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  scenario.tell({ tag: 'failed', op: scenario.world.state.op!.op, reason: 'disk' })
+  t.alike(scenario.remembered.treatment, first)
+  scenario.pass(HOUR)
+  scenario.upgrade(releaseB)
+  t.is(scenario.treatment, 'b failed 2 crash-loop', 'the count continues')
 })
 
-test('a retry that ends in its trial by no fault of its own is no running treatment', (t) => {
-  const story = new Story({ start: { [releaseB]: 'exit' } })
-  story.upgrade(releaseB)
-  story.world.rules = {}
-  story.tell({ tag: 'retry', release: releaseB })
-  // Seen bad before: what follows is blamed on the machine.
-  story.tell({ tag: 'unhealthy', slot: 'a' })
-  story.upgrade(releaseB)
-  story.tell({ tag: 'unhealthy', slot: 'b' })
-  t.is(story.world.state.op?.state, 'back', 'the old version is not well yet')
-  story.tell({ tag: 'healthy', slot: 'a' })
-  t.is(story.treatment, 'b failed 1 taken-back')
+test('a retry rolled back for a host reason is no longer running', (t) => {
+  const scenario = new Scenario({ start: { [releaseB]: 'exit' } })
+  scenario.upgrade(releaseB)
+  scenario.world.rules = {}
+  scenario.tell({ tag: 'retry', release: releaseB })
+  // With an unhealthy baseline, the next failure is blamed on the host.
+  scenario.tell({ tag: 'unhealthy', slot: 'a' })
+  scenario.upgrade(releaseB)
+  scenario.tell({ tag: 'unhealthy', slot: 'b' })
+  t.is(scenario.world.state.op?.state, 'back', 'the old version is still unhealthy')
+  scenario.tell({ tag: 'healthy', slot: 'a' })
+  t.is(scenario.treatment, 'b failed 1 taken-back')
 })
 
 test('an undo by the fleet ends the treatment and is no failure', (t) => {
-  const story = new Story()
-  story.upgrade(releaseB)
-  story.pass(HOUR)
-  const atMs = story.world.nowMs
-  story.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
-  story.tell({ tag: 'tick' })
-  t.is(story.world.state.pointer?.release, releaseA)
-  t.is(story.treatment, 'none')
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.pass(HOUR)
+  const atMs = scenario.world.nowMs
+  scenario.tell({ tag: 'undo', release: releaseB, atMs, why: 'halted' })
+  scenario.tell({ tag: 'tick' })
+  t.is(scenario.world.state.pointer?.release, releaseA)
+  t.is(scenario.treatment, 'none')
 })
 
-test('an operator who goes back ends the treatment too', (t) => {
-  const story = new Story()
-  story.upgrade(releaseB)
-  story.tell({ tag: 'rollback' })
-  t.is(story.treatment, 'none')
+test('an operator rollback ends the treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.tell({ tag: 'rollback' })
+  t.is(scenario.treatment, 'none')
 })
 
-test('the next release takes the place of the one before', (t) => {
-  const story = new Story()
-  story.upgrade(releaseB)
-  story.pass(HOUR)
-  story.upgrade(releaseC)
-  t.is(story.treatment, 'c running 0 none')
-  t.alike(story.remembered.attempts, { [releaseB]: 1, [releaseC]: 1 })
+test('the next release replaces the treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  scenario.pass(HOUR)
+  scenario.upgrade(releaseC)
+  t.is(scenario.treatment, 'c running 0 none')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1, [releaseC]: 1 })
 })
 
-test('a first install is compared with nothing, and its attempt is counted', (t) => {
-  const story = new Story()
-  story.world.state = { ...story.world.state, pointer: null, slots: { a: null, b: null } }
-  story.upgrade(releaseB)
-  t.is(story.world.state.op?.state, 'trial')
-  t.is(story.treatment, 'none')
-  t.alike(story.remembered.attempts, { [releaseB]: 1 })
+test('a first install counts as an attempt but not as a treatment', (t) => {
+  const scenario = new Scenario()
+  scenario.world.state = { ...scenario.world.state, pointer: null, slots: { a: null, b: null } }
+  scenario.upgrade(releaseB)
+  t.is(scenario.world.state.op?.state, 'trial')
+  t.is(scenario.treatment, 'none')
+  t.alike(scenario.remembered.attempts, { [releaseB]: 1 })
 })
 
-test("an operator's yes is used up when the release runs", (t) => {
-  const story = new Story()
-  story.remembered = { ...nothing, applied: [releaseB, releaseC] }
-  story.upgrade(releaseB)
-  t.alike(story.remembered.applied, [releaseC])
+test('operator approval is consumed when the release runs', (t) => {
+  const scenario = new Scenario()
+  scenario.remembered = { ...initial, applied: [releaseB, releaseC] }
+  scenario.upgrade(releaseB)
+  t.alike(scenario.remembered.applied, [releaseC])
 })
 
 test('attempts of the newest eight releases are kept', (t) => {
-  const story = new Story()
+  const scenario = new Scenario()
   const names = 'cdefghijkl'.split('').map((letter) => letter.repeat(52))
-  story.world.rules = { start: Object.fromEntries(names.map((name) => [name, 'exit'] as const)) }
-  for (const name of names) story.upgrade(name)
-  t.alike(Object.keys(story.remembered.attempts), names.slice(-8))
+  scenario.world.rules = { start: Object.fromEntries(names.map((name) => [name, 'exit'] as const)) }
+  for (const name of names) scenario.upgrade(name)
+  t.alike(Object.keys(scenario.remembered.attempts), names.slice(-8))
 })
 
-test('notes carry all of it over a restart, and only what changed is written', (t) => {
-  const story = new Story()
-  story.upgrade(releaseB)
-  const after = { ...story.remembered, cores: [releaseA], applied: [releaseC] }
-  const notes = notesOf(nothing, after)
+test('the state round-trips through notes, and only changes are written', (t) => {
+  const scenario = new Scenario()
+  scenario.upgrade(releaseB)
+  const after = { ...scenario.remembered, cores: [releaseA], applied: [releaseC] }
+  const notes = notesOf(initial, after)
   t.alike(
     notes.map(([key]) => key),
     ['treatment', 'attempts', 'cores', 'applied']
@@ -286,5 +285,5 @@ test('notes carry all of it over a restart, and only what changed is written', (
   t.alike(readRemembered(new Map(notes)), after)
   t.alike(notesOf(after, after), [])
   t.alike(notesOf(after, { ...after, cores: [] }), [['cores', '[]']])
-  t.alike(readRemembered(new Map()), nothing)
+  t.alike(readRemembered(new Map()), initial)
 })

@@ -1,5 +1,5 @@
-// One whole node in a box that is a control: it enrols, starts anew what it runs, and says so; and
-// what breaks by itself after its trial is told.
+// A control node enrols, restarts its current release and reports the result. Also covers failures
+// after a trial.
 import test, { type TestContext } from 'brittle'
 import { toHex } from '../../lib/base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -12,7 +12,7 @@ import { Box } from './box.ts'
 
 const network = foundNetwork({ membership: 'open' })
 const small = readPolicyFile({ plan: 'small' }, { nodes: 1 }).policy
-/** A millionth of the places goes first: this node is a control for hours. */
+/** The first stage is a millionth of the fleet, so this node stays a control for hours. */
 const staged = readPolicyFile(
   {
     plan: 'custom',
@@ -37,44 +37,44 @@ const first = release(1, small)
 const second = release(2, staged)
 const nameOf = (statement: Statement): string => toName(idOfStatement(statement))
 
-/** A node that runs the first release and hears of the second. */
-async function control(t: TestContext, wants: Parameters<typeof Box.open>[1] = {}): Promise<Box> {
-  const it = await Box.open(network, wants)
-  t.teardown(async () => await it.close())
-  await it.take(network.first, first)
-  await it.node.attach()
-  await it.run(20 * MINUTE)
-  it.deeds.length = 0
-  await it.take(second)
-  return it
+/** A node that runs the first release and has received the second. */
+async function control(t: TestContext, options: Parameters<typeof Box.open>[1] = {}): Promise<Box> {
+  const harness = await Box.open(network, options)
+  t.teardown(async () => await harness.close())
+  await harness.take(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
+  harness.deeds.length = 0
+  await harness.take(second)
+  return harness
 }
 
 test('a control enrols in its journal before it restarts, and keeps its version', async (t) => {
-  const it = await control(t)
-  await it.run(2 * MINUTE)
-  const begun = it.deeds.indexOf('journal 4')
-  t.ok(begun > 0, it.deeds.join(', '))
-  t.ok(it.deeds.lastIndexOf('journal rollout', begun) >= 0, 'the enrolment is durable first')
-  t.is(it.node.runs(), nameOf(first))
-  const on = await it.node.status()
-  t.alike([on.state, on.restarted?.state, on.treatment], ['trial', 'running', null])
-  t.ok((await it.node.why(null)).conditions.some(({ text }) => text.includes('a control')))
-  await it.run(HOUR)
-  const after = await it.node.status()
+  const harness = await control(t)
+  await harness.run(2 * MINUTE)
+  const begun = harness.deeds.indexOf('journal 4')
+  t.ok(begun > 0, harness.deeds.join(', '))
+  t.ok(harness.deeds.lastIndexOf('journal rollout', begun) >= 0, 'the enrolment is durable first')
+  t.is(harness.node.runs(), nameOf(first))
+  const during = await harness.node.status()
+  t.alike([during.state, during.restarted?.state, during.treatment], ['trial', 'running', null])
+  t.ok((await harness.node.why(null)).conditions.some(({ text }) => text.includes('a control')))
+  await harness.run(HOUR)
+  const after = await harness.node.status()
   t.alike([after.state, after.attempts.length, after.quarantine.length], ['waiting', 1, 0])
-  const [said] = it.pool.reporters(toHex(idOfStatement(second)))
-  t.alike([said?.arm, said?.live.result, said?.live.seq], ['control', 'ok', 3])
-  t.alike(it.failures, [])
+  const [report] = harness.pool.reporters(toHex(idOfStatement(second)))
+  t.alike([report?.arm, report?.live.result, report?.live.seq], ['control', 'ok', 3])
+  t.alike(harness.failures, [])
 })
 
 test('a daemon that dies at any edge of a restart leaves the app as it was', async (t) => {
   for (const edge of [4, 6, 13, 14, 15, 16, 17]) {
     const before = await control(t)
     before.machine.beforeAppend = (lines) => {
-      const isIt = lines.some(
+      const isTarget = lines.some(
         (line) => line.tag === 'edge' && line.edge === edge && line.from?.release === line.release
       )
-      if (isIt) throw new Error('the power went')
+      if (isTarget) throw new Error('the power went')
     }
     await before.run(HOUR)
     t.is(before.failures.length, 1, `died at edge ${edge}`)
@@ -89,40 +89,40 @@ test('a daemon that dies at any edge of a restart leaves the app as it was', asy
     const { a, b } = after.machine.slots
     t.is([a, b].filter((slot) => slot !== null).length, 1, 'one process')
     t.alike(after.failures, [])
-    const [said] = after.pool.reporters(toHex(idOfStatement(second)))
-    t.is(said?.live.result ?? 'ok', 'ok')
+    const [report] = after.pool.reporters(toHex(idOfStatement(second)))
+    t.is(report?.live.result ?? 'ok', 'ok')
   }
 })
 
-test('an operator who refuses, or holds, keeps the process that runs', async (t) => {
+test('refusing restarts or holding the node prevents a control restart', async (t) => {
   const refusing = await control(t, { wants: { refusesRestart: true } })
   await refusing.run(HOUR)
-  t.is(refusing.deeds.filter((deed) => deed === 'do start').length, 0)
+  t.is(refusing.deeds.filter((action) => action === 'do start').length, 0)
   t.is(refusing.pool.reporters(toHex(idOfStatement(second))).length, 0, 'in no arm')
   const holding = await control(t)
   await holding.node.hold()
   await holding.run(HOUR)
-  t.is(holding.deeds.filter((deed) => deed === 'do start').length, 0)
+  t.is(holding.deeds.filter((action) => action === 'do start').length, 0)
 })
 
-test('a version that breaks by itself after its trial has failed', async (t) => {
-  const it = await Box.open(network, { wants: { pair: nodePair(2) } })
-  t.teardown(async () => await it.close())
-  await it.take(network.first, first)
-  await it.node.attach()
-  await it.run(20 * MINUTE)
+test('a crash loop after the trial is reported as a failure', async (t) => {
+  const harness = await Box.open(network, { wants: { pair: nodePair(2) } })
+  t.teardown(async () => await harness.close())
+  await harness.take(network.first, first)
+  await harness.node.attach()
+  await harness.run(20 * MINUTE)
   const next = release(2, small)
-  await it.take(next)
-  await it.run(30 * MINUTE)
-  t.is(it.node.runs(), nameOf(next))
-  t.is((await it.node.status()).state, 'idle', 'its trial is over')
-  const said = () => it.pool.reporters(toHex(idOfStatement(next)))[0]?.live
-  t.is(said()?.result, 'ok')
-  const slot = it.machine.slots.a === null ? 'b' : 'a'
+  await harness.take(next)
+  await harness.run(30 * MINUTE)
+  t.is(harness.node.runs(), nameOf(next))
+  t.is((await harness.node.status()).state, 'idle', 'its trial is over')
+  const report = () => harness.pool.reporters(toHex(idOfStatement(next)))[0]?.live
+  t.is(report()?.result, 'ok')
+  const slot = harness.machine.slots.a === null ? 'b' : 'a'
   for (let i = 0; i < 3; i++) {
-    it.machine.tell({ tag: 'exited', slot, restarting: true })
-    await it.run(SECOND)
+    harness.machine.tell({ tag: 'exited', slot, restarting: true })
+    await harness.run(SECOND)
   }
-  t.alike([said()?.result, said()?.cause], ['fail', 'crash-loop'])
-  t.is(it.node.runs(), nameOf(next), 'only the fleet takes it back now')
+  t.alike([report()?.result, report()?.cause], ['fail', 'crash-loop'])
+  t.is(harness.node.runs(), nameOf(next), 'only the fleet can roll it back now')
 })

@@ -1,4 +1,4 @@
-// S93: whose first look at a network may be believed. Real statements; the clock is a number.
+// S93: when a new node may rely on its view of the trust for a first install.
 import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE, SECOND } from '../../lib/base/units.ts'
@@ -21,15 +21,15 @@ const second = signTrust(network.id, makeTrust({ version: 2 }), [1, 2])
 const third = signTrust(network.id, makeTrust({ version: 3 }), [1, 2])
 const rival = signTrust(network.id, makeTrust({ version: 2, name: 'demo', feeds: [] }), [2, 3])
 
-function believing(
+function trustStateOf(
   statements: readonly (typeof second)[],
   checkpoint: Checkpoint | null = null
 ): Believed {
   return statements.reduce(
-    (believed, statement) => {
-      const verdict = admit(believed, statement, testNowMs)
+    (trustState, statement) => {
+      const verdict = admit(trustState, statement, testNowMs)
       if ('believed' in verdict && verdict.believed) return verdict.believed
-      throw new Error(`not taken: ${verdict.tag}`)
+      throw new Error(`not admitted: ${verdict.tag}`)
     },
     believeNothing(network.id, checkpoint)
   )
@@ -40,17 +40,17 @@ function peers(count: number, trustVersion = 1): Observation {
 }
 
 const alone = peers(0)
-const bare = believing([network.first])
+const bare = trustStateOf([network.first])
 const idOfFirst: Bytes = network.id
 
-test('S93 a checkpoint that is met needs nobody else', (t) => {
+test('S93 a met checkpoint needs no peers', (t) => {
   const check = new FirstInstallCheck()
   const checkpoint = { version: 2, id: idOfStatement(second) }
-  t.is(check.leftMs(believing([network.first, second], checkpoint), alone, 0), 0)
-  t.is(check.leftMs(believing([network.first, second, third], checkpoint), alone, 0), 0)
+  t.is(check.leftMs(trustStateOf([network.first, second], checkpoint), alone, 0), 0)
+  t.is(check.leftMs(trustStateOf([network.first, second, third], checkpoint), alone, 0), 0)
 })
 
-test('S93 below the checkpoint nothing is settled, whoever agrees', (t) => {
+test('S93 an unmet checkpoint never settles', (t) => {
   const checkpoint = { version: 2, id: idOfStatement(second) }
   const below = believeNothing(network.id, checkpoint)
   const check = new FirstInstallCheck()
@@ -67,23 +67,23 @@ test('S93 with a bare network id four peers must agree for a minute', (t) => {
   t.is(check.leftMs(bare, peers(4), 12 * MINUTE), 0)
 })
 
-test('S93 the minute begins anew when one of the four goes', (t) => {
+test('S93 the wait restarts when one of the four peers leaves', (t) => {
   const check = new FirstInstallCheck()
   t.is(check.leftMs(bare, peers(4), 0), MINUTE)
   t.is(check.leftMs(bare, peers(3), 59 * SECOND), null)
   t.is(check.leftMs(bare, peers(4), 60 * SECOND), MINUTE)
 })
 
-test('S93 the minute begins anew for a trust that follows: four old keys cannot rush it', (t) => {
+test('S93 the wait restarts when a newer trust arrives', (t) => {
   const check = new FirstInstallCheck()
   t.is(check.leftMs(bare, peers(4), 0), MINUTE)
   t.is(check.leftMs(bare, peers(4), 2 * MINUTE), 0)
-  const next = believing([network.first, second])
+  const next = trustStateOf([network.first, second])
   t.is(check.leftMs(next, peers(4, 2), 2 * MINUTE), MINUTE)
   t.is(check.leftMs(next, peers(4, 2), 3 * MINUTE), 0)
 })
 
-test('S93 two feeds do what four peers do, one feed twice does not', (t) => {
+test('S93 two distinct feeds can replace four peers', (t) => {
   const check = new FirstInstallCheck()
   check.fromFeed(idOf(1), idOfFirst)
   check.fromFeed(idOf(1), idOfFirst)
@@ -95,10 +95,10 @@ test('S93 two feeds do what four peers do, one feed twice does not', (t) => {
   t.is(check.leftMs(bare, alone, MINUTE), 0)
 })
 
-test('S93 two valid successors of one trust settle never, also with a checkpoint before', (t) => {
+test('S93 a trust fork never settles, even after a checkpoint', (t) => {
   const checkpoint = { version: 1, id: network.id }
-  for (const told of [null, checkpoint]) {
-    const forked = believing([network.first, second, rival], told)
+  for (const configured of [null, checkpoint]) {
+    const forked = trustStateOf([network.first, second, rival], configured)
     t.ok(forked.fork.length > 0)
     const check = new FirstInstallCheck()
     for (const feed of [1, 2]) check.fromFeed(idOf(feed), forked.trust!.id)
@@ -107,10 +107,10 @@ test('S93 two valid successors of one trust settle never, also with a checkpoint
   }
 })
 
-test('who has installed once is no stranger, and who has no trust waits', (t) => {
+test('an installed node skips the check unless it has no trust', (t) => {
   t.is(new FirstInstallCheck().leftMs(bare, { ...peers(0), isInstalled: true }, 0), 0)
-  const nothing = believeNothing(network.id)
-  t.is(new FirstInstallCheck().leftMs(nothing, { ...peers(9), isInstalled: true }, 0), null)
+  const noTrust = believeNothing(network.id)
+  t.is(new FirstInstallCheck().leftMs(noTrust, { ...peers(9), isInstalled: true }, 0), null)
 })
 
 test('S93 a peer that reports a newer trust restarts the wait, unless a checkpoint is met', (t) => {
@@ -120,7 +120,7 @@ test('S93 a peer that reports a newer trust restarts the wait, unless a checkpoi
   t.is(check.leftMs(bare, peers(4), 0), MINUTE)
   t.is(check.leftMs(bare, newer, MINUTE), null)
   t.is(check.leftMs(bare, peers(4), 2 * MINUTE), MINUTE)
-  t.is(check.leftMs(believing([network.first], { version: 1, id: network.id }), newer, 0), 0)
+  t.is(check.leftMs(trustStateOf([network.first], { version: 1, id: network.id }), newer, 0), 0)
 })
 
 test('S93 agreement on a trust below the checkpoint does not count', (t) => {

@@ -1,3 +1,4 @@
+/** Obtaining a release tree by download, by local build or from another home on the host. */
 import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { chmod, rm, symlink, writeFile } from 'node:fs/promises'
@@ -29,18 +30,18 @@ function artifact(n: number): Artifact {
   return { component: '', platform: 'linux-x64', treeDigest: id(50 + tree), ...sizes }
 }
 
-interface Given {
+interface SetupOptions {
   readonly progress?: readonly Progress[]
   readonly error?: Error
-  /** Of the build; null: it comes out as signed. */
+  /** Enables building: the error to throw, or null for a matching build. */
   readonly built?: Error | null
   readonly sourceError?: Error
   readonly homes?: readonly string[]
-  /** Of release 2. */
+  /** Overrides the artifact of release 2. */
   readonly artifact?: Artifact
 }
 
-async function trees(t: TestContext, given: Given = {}) {
+async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   const home = new Home(disk, await t.tmp())
   await home.prepare()
   const clock = drivenClock()
@@ -50,7 +51,7 @@ async function trees(t: TestContext, given: Given = {}) {
   const told: { event: string; facts: Facts }[] = []
   const events: Event[] = []
   const all = new Map([1, 2, 3, 9].map((n) => [name(n), artifact(n)]))
-  if (given.artifact !== undefined) all.set(name(2), given.artifact)
+  if (setup.artifact !== undefined) all.set(name(2), setup.artifact)
   const made = new Trees({
     clock,
     disk,
@@ -58,13 +59,13 @@ async function trees(t: TestContext, given: Given = {}) {
     store: {
       fetchTree: async (_artifact, options) => {
         asked.push(options)
-        t.alike(await disk.list(`${home.path}/tmp`), ['app'], 'nothing half is left')
-        for (const one of given.progress ?? []) options.onProgress?.(one)
-        if (given.error !== undefined) throw given.error
+        t.alike(await disk.list(`${home.path}/tmp`), ['app'], 'no partial tree remains')
+        for (const sample of setup.progress ?? []) options.onProgress?.(sample)
+        if (setup.error !== undefined) throw setup.error
       },
       fetchCore: async (ref) => {
         await Promise.resolve()
-        if (given.sourceError !== undefined) throw given.sourceError
+        if (setup.sourceError !== undefined) throw setup.sourceError
         cores.push(ref.key)
       },
       blocks: async function* () {
@@ -74,25 +75,25 @@ async function trees(t: TestContext, given: Given = {}) {
       drop: async (ref) => void dropped.push(await Promise.resolve(ref.key))
     },
     builder:
-      given.built === undefined
+      setup.built === undefined
         ? null
         : {
             check: () => Promise.resolve(),
             build: async ({ folder }) => {
               await disk.makeFolder(folder)
               await disk.create(`${folder}/bundle`, fromText('bundle'), 0o600)
-              if (given.built) throw given.built
+              if (setup.built) throw setup.built
             }
           },
     machine: { home },
-    homes: given.homes ?? [],
+    homes: setup.homes ?? [],
     emit: (event) => void events.push(event),
     tell: (event, facts) => void told.push({ event, facts }),
     find: (text) => {
       const found = all.get(text)
       const n = [...all.keys()].indexOf(text) + 1
-      // Only the id is read of it here.
-      const source = given.built === undefined ? null : { core: core(200 + n), commit: 'c0ffee' }
+      // Only these fields of the release are read.
+      const source = setup.built === undefined ? null : { core: core(200 + n), commit: 'c0ffee' }
       const policy = { time: { downloadMs: 60_000 } }
       const known = { id: id(n), body: { source, policy } } as unknown as KnownRelease
       return found === undefined ? null : { known, artifact: found }
@@ -105,7 +106,7 @@ async function trees(t: TestContext, given: Given = {}) {
   return { made, home, clock, asked, dropped, cores, told, events }
 }
 
-async function over(events: readonly Event[]): Promise<Event> {
+async function firstEvent(events: readonly Event[]): Promise<Event> {
   for (;;) {
     const [event] = events
     if (event !== undefined) return event
@@ -113,14 +114,14 @@ async function over(events: readonly Event[]): Promise<Event> {
   }
 }
 
-test('versions here are what patches start from; what a crash left is made again', async (t) => {
-  const { made, home, asked, events } = await trees(t)
+test('installed versions are patch bases, and crash leftovers are removed', async (t) => {
+  const { made, home, asked, events } = await openFetcher(t)
   await disk.makeFolder(home.tree(name(1)))
   await disk.makeFolder(home.tree(name(77)))
   await disk.makeFolder(home.work(5))
   await disk.create(`${home.work(5)}/half`, fromText('half'), 0o600)
   made.fetch(5, name(2))
-  t.is((await over(events)).tag, 'fetched')
+  t.is((await firstEvent(events)).tag, 'fetched')
   const [options] = asked
   t.is(options?.into, home.work(5))
   t.alike(
@@ -128,12 +129,12 @@ test('versions here are what patches start from; what a crash left is made again
     [home.tree(name(1))]
   )
   t.ok(equal(options?.bases?.[0]?.treeDigest ?? id(0), artifact(1).treeDigest))
-  t.alike(options?.reuse, [home.tree(name(77))], 'a version of no known release has chunks')
+  t.alike(options?.reuse, [home.tree(name(77))], 'unknown versions still provide chunks')
   t.is(options?.others?.length, 4)
 })
 
-test('progress is told once a second, and at the end of each way', async (t) => {
-  const one: Progress = {
+test('progress is reported once a second and on completion', async (t) => {
+  const sample: Progress = {
     route: 'patch',
     blocks: 0,
     blocksNeeded: 3,
@@ -143,10 +144,10 @@ test('progress is told once a second, and at the end of each way', async (t) => 
     peers: 2,
     msLeft: 3_000
   }
-  const progress = [0, 1, 2, 3].map((blocks) => ({ ...one, blocks }))
-  const { made, told, events } = await trees(t, { progress })
+  const progress = [0, 1, 2, 3].map((blocks) => ({ ...sample, blocks }))
+  const { made, told, events } = await openFetcher(t, { progress })
   made.fetch(5, name(2))
-  await over(events)
+  await firstEvent(events)
   t.alike(
     told.map(({ event, facts }) => [event, facts['blocks']]),
     [
@@ -157,8 +158,8 @@ test('progress is told once a second, and at the end of each way', async (t) => 
   t.is(told[0]?.facts['release'], name(2))
 })
 
-test('cores go with their release, but for those that a kept one shares', async (t) => {
-  const { made, dropped } = await trees(t)
+test('cores are dropped with their release unless a kept release shares them', async (t) => {
+  const { made, dropped } = await openFetcher(t)
   made.drop([name(1), name(2)], [name(9)])
   while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
   t.alike(
@@ -167,10 +168,10 @@ test('cores go with their release, but for those that a kept one shares', async 
   )
 })
 
-test('S52 a node that builds takes its own tree, and fetches the source alone', async (t) => {
-  const { made, home, asked, cores, events, dropped } = await trees(t, { built: null })
+test('S52 a node that builds fetches only the source', async (t) => {
+  const { made, home, asked, cores, events, dropped } = await openFetcher(t, { built: null })
   made.fetch(5, name(2))
-  t.alike((await over(events)).tag, 'fetched')
+  t.alike((await firstEvent(events)).tag, 'fetched')
   t.is(asked.length, 0, 'the built tree is not fetched')
   t.alike(
     cores.map(([first]) => first),
@@ -182,26 +183,26 @@ test('S52 a node that builds takes its own tree, and fetches the source alone', 
   t.is(dropped[2]?.[0], 202, 'the source goes with its release')
 })
 
-test('S52 what cannot be built here, or has no source, is fetched built', async (t) => {
+test('S52 the built tree is fetched if building or fetching the source fails', async (t) => {
   const cannot = new OtaError('CANNOT_BUILD', 'this machine makes no jail')
   const gone = new OtaError('NO_PEERS', 'nobody has it')
-  for (const given of [{ built: cannot }, { built: null, sourceError: gone }]) {
-    const { made, asked, events } = await trees(t, given)
+  for (const setup of [{ built: cannot }, { built: null, sourceError: gone }]) {
+    const { made, asked, events } = await openFetcher(t, setup)
     made.fetch(5, name(2))
-    t.is((await over(events)).tag, 'fetched')
+    t.is((await firstEvent(events)).tag, 'fetched')
     t.is(asked.length, 1)
   }
 })
 
-test('S52 S43 S53 a build that is not the signed tree runs nothing and is told', async (t) => {
+test('S52 S43 S53 a mismatching build fails and raises an alarm', async (t) => {
   const facts = { have: 'aa', need: 'bb' }
   for (const code of ['BUILD_MISMATCH', 'HASH_MISMATCH', 'DEPENDENCY_DRIFT'] as const) {
-    const { made, asked, events, told } = await trees(t, {
+    const { made, asked, events, told } = await openFetcher(t, {
       built: new OtaError(code, 'another tree', { facts })
     })
     made.fetch(5, name(2))
-    t.alike(await over(events), { tag: 'failed', op: 5, reason: 'unreproducible' })
-    t.is(asked.length, 0, 'no other bytes are looked for')
+    t.alike(await firstEvent(events), { tag: 'failed', op: 5, reason: 'unreproducible' })
+    t.is(asked.length, 0, 'no fallback download')
     const { event, facts: alarm } = told[0]!
     t.alike([event, alarm['code'], alarm['have'], alarm['need']], ['alarm', code, 'aa', 'bb'])
   }
@@ -211,32 +212,32 @@ test('S52 S43 S53 a build that is not the signed tree runs nothing and is told',
 
 const spec = { 'main.js': 'one();\n'.repeat(50), 'lib/a.js': 'a', run: { exec: '#!/bin/sh\n' } }
 
-/** Puts something else in the place of the program. */
-async function replace(folder: string, lay: (path: string) => unknown): Promise<void> {
+/** Replaces `main.js` with whatever `create` makes. */
+async function replace(folder: string, create: (path: string) => unknown): Promise<void> {
   await rm(`${folder}/main.js`)
-  await lay(`${folder}/main.js`)
+  await create(`${folder}/main.js`)
 }
 
 test('nodes on one host fetch a release once, and check it at each use', async (t) => {
   const shared = await t.tmp()
   const from = `${shared}/versions/${name(2)}`
   const signed = artifactOf(await packTree(disk, await writeTree(from, spec)))
-  const take = async () => await trees(t, { homes: [`${shared}/gone`, shared], artifact: signed })
+  const take = async () => await openFetcher(t, { homes: [`${shared}/gone`, shared], artifact: signed })
   for (let node = 0; node < 3; node++) {
     const { made, home, asked, events } = await take()
     made.fetch(5, name(2))
-    t.is((await over(events)).tag, 'fetched')
+    t.is((await firstEvent(events)).tag, 'fetched')
     t.is(asked.length, 0, 'nothing came over the network')
     await verifyTree(disk, home.work(5), signed)
   }
   await writeFile(`${from}/lib/a.js`, 'b')
   const { made, asked, events } = await take()
   made.fetch(5, name(2))
-  t.is((await over(events)).tag, 'fetched')
-  t.is(asked.length, 1, 'one byte is other there: it is fetched as ever')
+  t.is((await firstEvent(events)).tag, 'fetched')
+  t.is(asked.length, 1, 'a modified copy falls back to a download')
 })
 
-test('what lies in another home is refused unless it is the signed tree', async (t) => {
+test('a tree in another home is refused unless it matches the signed one', async (t) => {
   const top = await t.tmp()
   const good = await packTree(disk, await writeTree(`${top}/good`, spec))
   const signed = artifactOf(good)
@@ -249,14 +250,14 @@ test('what lies in another home is refused unless it is the signed tree', async 
     'a pipe': (folder) => replace(folder, (path) => execFileSync('mkfifo', [path]))
   }
   let n = 0
-  for (const [what, spoil] of Object.entries(others)) {
+  for (const [label, corrupt] of Object.entries(others)) {
     const folder = await writeTree(`${top}/${++n}`, spec)
-    await spoil(folder)
+    await corrupt(folder)
     const into = `${top}/into-${n}`
-    t.ok(await refusalOf(copyTree(disk, folder, { artifact: signed, into })), what)
+    t.ok(await refusalOf(copyTree(disk, folder, { artifact: signed, into })), label)
     t.alike(await disk.list(into), [], 'and nothing is left')
   }
-  // It was a file when it was looked at, and is a pipe when it is read: nobody waits for that.
+  // A file that becomes a FIFO between stat and read must not block the copy.
   const folder = await writeTree(`${top}/late`, spec)
   const was = await disk.stat(`${folder}/main.js`)
   await replace(folder, (path) => execFileSync('mkfifo', [path]))

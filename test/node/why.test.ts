@@ -1,5 +1,5 @@
-// `why` names a node's place in the order of a release, with all that is needed to compute it again
-// without this program: hashes over what is printed, up to the roots that the trust names.
+// `why` prints a node's rollout position with enough data to recompute it independently and verify
+// it against the draw roots in the trust.
 import test from 'brittle'
 import { equal, fromHex, toHex, type Bytes } from '../../lib/base/bytes.ts'
 import { MINUTE } from '../../lib/base/units.ts'
@@ -28,7 +28,7 @@ const network = foundNetwork({
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 const drawers = [1, 2].map(keyOf).toSorted((a, b) => Buffer.compare(a, b))
 
-/** The root that a printed value and its path lead to. */
+/** Computes the Merkle root from a printed value and path. */
 function rootOf({ key, index, value, path }: NonNullable<PlaceView['proof']>[number]): Bytes {
   let node = drawHash('draw-leaf', [fromName(key), index, fromHex(value)])
   path.forEach((hex, bit) => {
@@ -38,28 +38,28 @@ function rootOf({ key, index, value, path }: NonNullable<PlaceView['proof']>[num
   return node
 }
 
-test('S59 the place in the order can be computed again from what why prints', async (t) => {
-  const it = await Box.open(network)
-  t.teardown(() => it.close())
+test('S59 the rollout position can be recomputed from the output of why', async (t) => {
+  const harness = await Box.open(network)
+  t.teardown(() => harness.close())
   const bare = signRelease(
     network.id,
     makeRelease(network.id, { policy, drawers, drawNumber: 41 }),
     []
   )
   const entries = [1, 2].map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
-  await it.take(network.first, { ...bare, entries })
-  await it.node.attach()
-  await it.run(MINUTE)
-  const { place } = await it.node.why(null)
+  await harness.take(network.first, { ...bare, entries })
+  await harness.node.attach()
+  await harness.run(MINUTE)
+  const { place } = await harness.node.why(null)
   t.is(place?.proof?.length, 2)
   const roots = network.trust.roles.flatMap(({ members }) => members).map(({ draw }) => draw?.root)
-  for (const named of place!.proof!) {
-    t.is(toHex(rootOf(named)), named.root)
+  for (const proof of place!.proof!) {
+    t.is(toHex(rootOf(proof)), proof.root)
     t.ok(
-      roots.some((root) => root !== undefined && equal(root, fromHex(named.root))),
-      'as T1 lists it'
+      roots.some((root) => root !== undefined && equal(root, fromHex(proof.root))),
+      'the root is in the trust'
     )
-    t.is(named.index, 41)
+    t.is(proof.index, 41)
   }
   const values = place!.proof!.map(({ value }) => fromHex(value))
   const seed = drawHash('seed', [idOfStatement(bare), ...values])
@@ -71,24 +71,24 @@ test('S59 the place in the order can be computed again from what why prints', as
   t.is(place?.ppm, Number((u * 1_000_000n) >> 64n))
 })
 
-test('no drawer named: the seed follows from the release alone, and why says null', async (t) => {
-  const it = await Box.open(network)
-  t.teardown(() => it.close())
+test('without drawers the seed derives from the release and the proof is null', async (t) => {
+  const harness = await Box.open(network)
+  t.teardown(() => harness.close())
   const statement = signRelease(network.id, makeRelease(network.id, { policy }))
-  await it.take(network.first, statement)
-  await it.node.attach()
-  await it.run(MINUTE)
-  const { place } = await it.node.why(null)
+  await harness.take(network.first, statement)
+  await harness.node.attach()
+  await harness.run(MINUTE)
+  const { place } = await harness.node.why(null)
   t.is(place?.proof, null)
   t.is(place?.seed, toHex(drawHash('seed', [idOfStatement(statement)])))
 })
 
-test('a node without a release has no place, and says what it waits for', async (t) => {
-  const it = await Box.open(network)
-  t.teardown(() => it.close())
-  await it.node.attach()
-  await it.run(MINUTE)
-  const why = await it.node.why(null)
+test('a node without a release has no position and explains its wait', async (t) => {
+  const harness = await Box.open(network)
+  t.teardown(() => harness.close())
+  await harness.node.attach()
+  await harness.run(MINUTE)
+  const why = await harness.node.why(null)
   t.alike([why.place, why.sentence], [null, 'waiting for the first trust of the network'])
-  t.is((await it.node.status()).worst, 'TRUST_UNSETTLED')
+  t.is((await harness.node.status()).worst, 'TRUST_UNSETTLED')
 })
