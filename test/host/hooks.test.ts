@@ -1,3 +1,4 @@
+/** Hook exit codes, limits, and operator hooks around a handover. */
 import { readFileSync } from 'node:fs'
 import { chmod, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -18,7 +19,7 @@ const ended: HookEnd = {
   hasResult: true
 }
 
-/** Exit codes by what they mean. */
+/** Groups all exit codes by their result. */
 function tags(dialect: LocalApp['hooks']['dialect']): ReadonlyMap<string, readonly number[]> {
   const map = new Map<string, number[]>()
   for (let exit = 0; exit < 256; exit++) {
@@ -28,7 +29,7 @@ function tags(dialect: LocalApp['hooks']['dialect']): ReadonlyMap<string, readon
   return map
 }
 
-test('of all exit codes 0 is done, 75 is later, and the rest is failure (S89)', (t) => {
+test('exit 0 is success, 75 is retry, and all others are failures (S89)', (t) => {
   const ours = tags('upswell')
   t.alike([ours.get('done'), ours.get('retry'), ours.get('absent')], [[0], [75], undefined])
   t.is(ours.get('failed')?.length, 254)
@@ -45,7 +46,7 @@ test('of all exit codes 0 is done, 75 is later, and the rest is failure (S89)', 
   t.ok(cosmovisor.get('failed')?.includes(30))
 })
 
-test('a hook that chose a lasting failure is told by its number (S89)', (t) => {
+test('a permanent failure code is reported by number (S89)', (t) => {
   for (const exit of [64, 70, 74, 76, 77, 78]) {
     t.alike(judgeHookExit({ ...ended, exit }), {
       tag: 'failed',
@@ -62,14 +63,14 @@ test('a hook that chose a lasting failure is told by its number (S89)', (t) => {
 })
 
 test('a signal, a time-out, a flood and a 0 without a result are failures (S89)', (t) => {
-  const ways: readonly Partial<HookEnd>[] = [
+  const endings: readonly Partial<HookEnd>[] = [
     { exit: null, signal: 'SIGSEGV' },
     { exit: null, signal: 'SIGKILL', timedOut: true },
     { exit: null, signal: 'SIGKILL', overflowed: true },
     { hasResult: false },
     { timedOut: true }
   ]
-  for (const way of ways) t.is(judgeHookExit({ ...ended, ...way }).tag, 'failed')
+  for (const ending of endings) t.is(judgeHookExit({ ...ended, ...ending }).tag, 'failed')
   t.is(judgeHookExit({ ...ended, exit: 75, hasResult: false }).tag, 'retry')
   t.is(judgeHookExit({ ...ended, hasResult: null }).tag, 'done')
 })
@@ -81,30 +82,30 @@ const hooks = (script: string, more: Partial<LocalApp['hooks']> = {}): LocalApp[
   ...more
 })
 
-test("the operator's hook is bounded in time and words, its children end with it", async (t) => {
+test('an operator hook has time and output limits, and its children are killed', async (t) => {
   const folder = await t.tmp()
-  const run = async (wish: LocalApp['hooks']) => await runLocalHook(wish, 'before', { AT: folder })
+  const run = async (config: LocalApp['hooks']) => await runLocalHook(config, 'before', { AT: folder })
   t.is(await run(hooks('test -n "$AT" && test -z "$OTA_SECRET"')), null)
   t.is((await run(hooks('exit 75')))?.tag, 'retry')
   t.is((await run(hooks('exit 21', { dialect: 'mender' })))?.tag, 'retry')
   t.is(await run(hooks('exit 1', { dialect: 'cosmovisor' })), null, 'there is no such hook')
   for (const code of [1, 2, 30, 31, 126, 127]) {
-    const no = await run(hooks(`echo why; exit ${code}`))
-    t.alike([no?.tag, no?.text, no?.said], ['failed', `it ended with ${code}`, 'why\n'])
+    const failure = await run(hooks(`echo why; exit ${code}`))
+    t.alike([failure?.tag, failure?.text, failure?.said], ['failed', `it ended with ${code}`, 'why\n'])
   }
   t.is((await run(hooks('kill -9 $$')))?.text, 'it was ended by SIGKILL')
   t.is((await run({ ...hooks(''), before: ['/no/such/program'] }))?.text, 'it ended with 127')
   const flood = await run(hooks('head -c 1073741824 /dev/zero'))
   t.is(flood?.text, 'it printed more than it may')
-  const stays = 'sleep 600 & echo $! > "$AT/pid"; wait'
-  t.is((await run(hooks(stays, { timeoutMs: 500 })))?.text, 'it took longer than it may')
+  const hangs = 'sleep 600 & echo $! > "$AT/pid"; wait'
+  t.is((await run(hooks(hangs, { timeoutMs: 500 })))?.text, 'it took longer than it may')
   const pid = Number(readFileSync(join(folder, 'pid'), 'utf8'))
-  // It was told to end; a busy machine takes a moment. Left alone it outlives the test.
+  // The kill may take a moment on a busy machine. Without it, the test times out.
   while (isRunning(pid)) await later(20)
-  t.is(await runLocalHook(noLocalApp.hooks, 'before', {}), null, 'there is none')
+  t.is(await runLocalHook(noLocalApp.hooks, 'before', {}), null, 'no hook configured')
 })
 
-/** A process that has ended may still be there for its parent to look at. */
+/** Treats zombies as stopped. */
 function isRunning(pid: number): boolean {
   try {
     return !/^State:\s+Z/m.test(readFileSync(`/proc/${pid}/status`, 'utf8'))
@@ -113,40 +114,40 @@ function isRunning(pid: number): boolean {
   }
 }
 
-test("the operator's hooks run around the hand-over, and a no before it stops it", async (t) => {
+test('operator hooks run around the handover, and a failing before hook stops it', async (t) => {
   const lab = await Lab.open(t)
   const from = await lab.first({ ada: 'Ada' })
-  const said = join(lab.home.path, 'said')
+  const logFile = join(lab.home.path, 'said')
   const script = join(lab.home.path, 'hook')
-  await writeFile(script, `#!/bin/sh\necho "$1 $OTA_OP $OTA_STATE_DIR" >> ${said}\nexit $2\n`)
+  await writeFile(script, `#!/bin/sh\necho "$1 $OTA_OP $OTA_STATE_DIR" >> ${logFile}\nexit $2\n`)
   await chmod(script, 0o755)
-  const told = (code: number): LocalApp => ({
+  const withExitCode = (code: number): LocalApp => ({
     ...noLocalApp,
     hooks: { ...hooks(''), before: [script, 'before', String(code)], after: [script, 'after', '1'] }
   })
   const prev = { ...from, back: 'code' as const }
   const next = { op: 2, release: two, gen: from.gen, prev }
-  lab.local = told(1)
+  lab.local = withExitCode(1)
   t.alike(await lab.flip({ ...next, phase: 'trial' }), {
     tag: 'flip-failed',
     seq: 2,
     reason: 'hook'
   })
   t.is((await lab.home.pointer())?.release, one, 'the pointer never left the old version')
-  lab.local = told(0)
+  lab.local = withExitCode(0)
   t.is((await lab.flip({ ...next, phase: 'trial' })).tag, 'flipped')
   t.is(
     (await lab.flip({ ...next, phase: 'committed' })).tag,
     'flipped',
-    'what comes after may fail'
+    'a failing after hook is ignored'
   )
-  t.alike(readFileSync(said, 'utf8').split('\n'), [
+  t.alike(readFileSync(logFile, 'utf8').split('\n'), [
     `before 2 ${lab.home.gens.path(from.gen)}`,
     `before 2 ${lab.home.gens.path(from.gen)}`,
     `after 2 ${lab.home.gens.path(from.gen)}`,
     ''
   ])
-  lab.local = told(1)
+  lab.local = withExitCode(1)
   t.is((await lab.flip({ op: 2, ...from, phase: 'committed', prev: null })).tag, 'flipped')
-  t.is(readFileSync(said, 'utf8').split('\n').length, 4, 'a way back asks nobody')
+  t.is(readFileSync(logFile, 'utf8').split('\n').length, 4, 'a rollback runs no hooks')
 })

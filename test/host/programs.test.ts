@@ -1,3 +1,4 @@
+/** Helper commands of a release, such as probes: privileges, limits and output. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { chmod, mkdtemp, writeFile } from 'node:fs/promises'
@@ -16,15 +17,15 @@ const isRoot = process.getuid?.() === 0
 const bounds = { cwd: '/', env: { PATH: '/usr/bin:/bin' }, timeMs: 60_000 }
 const app = { name: 'app', uid: 4711, gid: 4712 }
 
-/** Programs of a release that run beside its app: probes, and who says how much depends on it. */
-const who = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
+/** Prints the user, groups and no-new-privileges flag. */
+const printIdentity = ['/bin/sh', '-c', 'id -u; id -G; grep NoNewPrivs /proc/self/status']
 
-test('a program of a release has the rights of its app, not ours', { skip: !isRoot }, async (t) => {
-  const { end, said } = await new AppPrograms(app).run(who, bounds)
+test('a release command runs as the app user', { skip: !isRoot }, async (t) => {
+  const { end, said } = await new AppPrograms(app).run(printIdentity, bounds)
   t.is(end.exit, 0)
-  const [uid, groups, gains] = said.split('\n')
+  const [uid, groups, noNewPrivs] = said.split('\n')
   t.alike([uid, groups], ['4711', '4712'])
-  t.is(gains?.split('\t')[1], '1', 'and no way to new ones')
+  t.is(noNewPrivs?.split('\t')[1], '1', 'it cannot gain privileges')
   const folder = await mkdtemp(join(tmpdir(), 'upswell-key-'))
   await chmod(folder, 0o700)
   await writeFile(join(folder, 'key'), 'secret')
@@ -33,7 +34,7 @@ test('a program of a release has the rights of its app, not ours', { skip: !isRo
   t.absent(reads.said.includes('secret'))
 })
 
-test('what a program leaves behind ends with it, and a flood or a hang ends it', async (t) => {
+test('a command is killed on flood or timeout, and its children with it', async (t) => {
   const left = await runBounded(['/bin/sh', '-c', 'sleep 600 & echo $!'], bounds)
   t.is(left.end.exit, 0)
   while (startTime(Number(left.said)) !== null) await later(5)
@@ -45,7 +46,7 @@ test('what a program leaves behind ends with it, and a flood or a hang ends it',
   t.is((await runBounded(['/no/such/program'], bounds)).end.exit, 127)
 })
 
-test('a number from 0 to 100 in the last line is an answer, everything else is none', (t) => {
+test('responsibility must be an integer from 0 to 100 on the last line', (t) => {
   const ended = { exit: 0, signal: null, timedOut: false, overflowed: false, hasResult: null }
   const ran = (said: string, end: Partial<Ran['end']> = {}): Ran => ({
     end: { ...ended, ...end },
@@ -61,13 +62,13 @@ test('a number from 0 to 100 in the last line is an answer, everything else is n
   }
 })
 
-test('memory for another version is measured by what the one that runs holds', async (t) => {
+test('memory for a second version is estimated from the running one', async (t) => {
   const child = spawn('/bin/sh', ['-c', 'sleep 600 & sleep 600'], { detached: true })
   await once(child, 'spawn')
   t.teardown(() => signalGroup(child.pid ?? 0, 'SIGKILL'))
-  const held = await residentBytes(child.pid ?? 0)
-  t.ok(held > 0 && held < 1e9, `${held} bytes in its group`)
-  t.is(await residentBytes(2 ** 30), 0, 'one that is gone holds nothing')
-  t.absent(await lacksMemory(held))
+  const resident = await residentBytes(child.pid ?? 0)
+  t.ok(resident > 0 && resident < 1e9, `${resident} bytes in its group`)
+  t.is(await residentBytes(2 ** 30), 0, 'a missing process uses none')
+  t.absent(await lacksMemory(resident))
   t.ok(await lacksMemory(2 ** 52))
 })
