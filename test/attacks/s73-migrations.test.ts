@@ -16,7 +16,7 @@ test(
     const migrate = { run: ['node', 'tools/migrate.js'], down: ['node', 'x'], timeout: 1 }
     const hangs = await ready(t, 'stateful-2', { hook: 'hangs', change: { migrate } })
     t.alike(await migrated(t, hangs), failed('migrate'))
-    t.ok(hangs.lab.told.some(({ facts }) => /took longer/.test(String(facts['text']))))
+    t.ok(hangs.lab.told.some(({ facts }) => /timed out/.test(String(facts['text']))))
   }
 )
 

@@ -18,5 +18,5 @@ test('S89 error exits, signals and excessive output fail a migration', { skip },
   }
   const floods = await ready(t, 'stateful-2', { hook: 'floods' })
   t.alike(await migrated(t, floods), failed('migrate'))
-  t.ok(floods.lab.told.some(({ facts }) => /printed more/.test(String(facts['text']))))
+  t.ok(floods.lab.told.some(({ facts }) => /exceeded the output limit/.test(String(facts['text']))))
 })

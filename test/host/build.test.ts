@@ -199,7 +199,7 @@ test('a build that fails, hangs, forks, floods or leaves no tree cannot build', 
       },
       /ended with/
     ],
-    ['leaves nothing', { 'build.js': '' }, /leave the folder "dist": it is not there$/],
+    ['leaves nothing', { 'build.js': '' }, /output "dist" must be a folder: it is not there$/],
     [
       'leaves a link to elsewhere',
       { 'build.js': 'require("fs").symlinkSync("/usr", "dist")' },
@@ -233,7 +233,7 @@ test(
     const marker = 'require("fs").writeFileSync("ran", "")'
     for (const [toolchain, pattern] of [
       [{ node: '1.2.3' }, /^node here is "v[\d.]+", the recipe needs 1.2.3$/],
-      [{ 'no-such-tool': '1' }, /^no-such-tool is not on this machine, need 1$/]
+      [{ 'no-such-tool': '1' }, /^no-such-tool is not installed, need 1$/]
     ] as const) {
       const workspace = newWorkspace(folder)
       const files = { ...sourceFiles, 'build.js': marker, [recipeFile]: recipe({ toolchain }) }
@@ -341,7 +341,7 @@ test('a missing git is CANNOT_BUILD', { skip: jail === null }, async (t) => {
   writeFileSync(join(folder, 'bundle'), '# v2 git bundle\n')
   const workspace = { ...newWorkspace(folder), git: 'git-that-is-not-here' }
   const error = await catchError(() => openSource(workspace, join(folder, 'bundle'), null))
-  t.alike([error.code, error.message], ['CANNOT_BUILD', 'git is not on this machine'])
+  t.alike([error.code, error.message], ['CANNOT_BUILD', 'git is not installed'])
   const from = { tag: 'folder', folder } as const
   const options = { file: join(folder, 'b'), scratch: join(folder, 's'), git: 'no-such-git' }
   t.is((await catchError(() => makeBundle(from, options))).code, 'CANNOT_BUILD')

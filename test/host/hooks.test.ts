@@ -51,7 +51,7 @@ test('a permanent failure code is reported by number (S89)', (t) => {
     t.alike(judgeHookExit({ ...ended, exit }), {
       tag: 'failed',
       number: exit,
-      text: `it ended with ${exit}`
+      text: `exited with code ${exit}`
     })
   }
   for (const exit of [1, 2, 30, 31, 63, 79, 126, 127, 255]) {
@@ -91,14 +91,14 @@ test('an operator hook has time and output limits, and its children are killed',
   t.is(await run(hooks('exit 1', { dialect: 'cosmovisor' })), null, 'there is no such hook')
   for (const code of [1, 2, 30, 31, 126, 127]) {
     const failure = await run(hooks(`echo why; exit ${code}`))
-    t.alike([failure?.tag, failure?.text, failure?.said], ['failed', `it ended with ${code}`, 'why\n'])
+    t.alike([failure?.tag, failure?.text, failure?.said], ['failed', `exited with code ${code}`, 'why\n'])
   }
-  t.is((await run(hooks('kill -9 $$')))?.text, 'it was ended by SIGKILL')
-  t.is((await run({ ...hooks(''), before: ['/no/such/program'] }))?.text, 'it ended with 127')
+  t.is((await run(hooks('kill -9 $$')))?.text, 'killed by SIGKILL')
+  t.is((await run({ ...hooks(''), before: ['/no/such/program'] }))?.text, 'exited with code 127')
   const flood = await run(hooks('head -c 1073741824 /dev/zero'))
-  t.is(flood?.text, 'it printed more than it may')
+  t.is(flood?.text, 'exceeded the output limit')
   const hangs = 'sleep 600 & echo $! > "$AT/pid"; wait'
-  t.is((await run(hooks(hangs, { timeoutMs: 500 })))?.text, 'it took longer than it may')
+  t.is((await run(hooks(hangs, { timeoutMs: 500 })))?.text, 'timed out')
   const pid = Number(readFileSync(join(folder, 'pid'), 'utf8'))
   // The kill may take a moment on a busy machine. Without it, the test times out.
   while (isRunning(pid)) await later(20)

@@ -241,7 +241,7 @@ test('a missing or ineffective jail is reported as unavailable', async (t) => {
   writeFileSync(join(folder, 'unshare'), `#!/bin/sh\ntouch ${log}\n${failScript}\n`, { mode: 0o755 })
   writeFileSync(join(folder, 'setpriv'), '#!/bin/sh\nshift 2\nexec "$@"\n', { mode: 0o755 })
   const refused = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
-  t.is(refused.tag === 'none' && refused.why, 'unshare: the jail cannot be made: not here')
+  t.is(refused.tag === 'none' && refused.why, 'unshare: cannot create the jail: not here')
   t.ok(existsSync(log))
   writeFileSync(
     join(folder, 'unshare'),
@@ -249,7 +249,7 @@ test('a missing or ineffective jail is reported as unavailable', async (t) => {
     { mode: 0o755 }
   )
   const unisolated = await findJail({ path: `${folder}:/usr/bin:/bin`, kinds: ['unshare'] })
-  t.is(unisolated.tag === 'none' && unisolated.why, 'unshare: what runs in it is not kept apart')
+  t.is(unisolated.tag === 'none' && unisolated.why, 'unshare: the isolation check failed')
 })
 
 test('a jail fails if a folder to mount is missing', { skip }, async (t) => {

@@ -36,7 +36,7 @@ test('keep-app is refused for an app behind the proxy', async (t) => {
   const [, rig] = await served(t, 'good')
   const pid = await rig.pid('a')
   const { refused } = await rig.client.request('quit', { app: 'keep' })
-  t.ok(String(refused).includes('serves nobody'))
+  t.ok(String(refused).includes('unreachable without it'))
   t.is(await ask(await rig.port()), 'good')
   const ended = once(rig.launcher, 'exit')
   await rig.client.request('quit')

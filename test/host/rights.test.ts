@@ -58,10 +58,10 @@ test('a spawn with a wrong folder, user, environment or argv is refused', (t) =>
     '/home/x/versions/',
     '/home/xy/versions/r'
   ])
-    t.ok(refusal({ cwd }).includes('is no version folder'), cwd)
-  t.ok(refusal({ cwd: '/home/x/versions/r1/../../daemon' }).includes('is no version folder'))
-  t.is(refusal({ uid: 0, gid: 0 }), 'this launcher starts nothing as another user')
-  t.is(refusal({ gid: 0 }), 'this launcher starts nothing as another user')
+    t.ok(refusal({ cwd }).includes('is not a version folder'), cwd)
+  t.ok(refusal({ cwd: '/home/x/versions/r1/../../daemon' }).includes('is not a version folder'))
+  t.is(refusal({ uid: 0, gid: 0 }), 'this launcher cannot start programs as another user')
+  t.is(refusal({ gid: 0 }), 'this launcher cannot start programs as another user')
   const split = { ...allowed, user: { uid: 4711, gid: 4712 } }
   for (const ids of [{}, { uid: 0, gid: 0 }, { uid: 4711 }, { uid: 4711, gid: 0 }])
     t.ok(refusal(ids, split as never).includes('is not 4711:4712'), JSON.stringify(ids))
@@ -96,7 +96,7 @@ test('a launcher listens only on configured addresses', (t) => {
   t.is(judgeListen(allowed, '0.0.0.0:80'), null, 'unrestricted by default')
   const restricted = { ...allowed, addresses: ['127.0.0.1:8080'] }
   t.is(judgeListen(restricted, '127.0.0.1:8080'), null)
-  t.ok(judgeListen(restricted, '0.0.0.0:8080')?.includes('no address'))
+  t.ok(judgeListen(restricted, '0.0.0.0:8080')?.includes('not an address'))
 })
 
 test('the user of an app is found by name or number, and is never root', async (t) => {
@@ -205,9 +205,9 @@ test('paths through symlinks or group-writable folders are refused', async (t) =
   await symlink(join(home, 'elsewhere'), path)
   t.ok((await refused(checkWay(home, path, null))).startsWith('NO_PERMISSION'))
   t.ok((await refused(giveFolder(path, app))).includes('is a link'))
-  t.ok((await refused(checkWay(home, '/etc', null))).includes('does not lie in the home'))
+  t.ok((await refused(checkWay(home, '/etc', null))).includes('is outside the home'))
   await writeFile(join(home, 'file'), '')
-  t.ok((await refused(checkWay(home, join(home, 'file'), null))).includes('is no folder'))
+  t.ok((await refused(checkWay(home, join(home, 'file'), null))).includes('is not a folder'))
   t.ok((await refused(giveFolder(join(home, 'none'), app))).includes('ENOENT'))
 })
 

@@ -47,9 +47,9 @@ test(
     )
     const cases: readonly [string, string, string][] = [
       ['good', copies, ''],
-      ['fails', hook('process.exit(1)'), 'the hook that copies the state: it ended with 1'],
-      ['later', hook('process.exit(75)'), 'the hook that copies the state: retry'],
-      ['writes', hook("fs.writeFileSync(from + '/users', 'x')"), 'the hook that copies the state']
+      ['fails', hook('process.exit(1)'), 'the snapshot hook failed: exited with code 1'],
+      ['later', hook('process.exit(75)'), 'the snapshot hook failed: retry'],
+      ['writes', hook("fs.writeFileSync(from + '/users', 'x')"), 'the snapshot hook failed']
     ]
     for (const [name, code, reason] of cases) {
       const fixture = await ShadowRoom.open(join(folder, name))

@@ -54,7 +54,7 @@ test('a version that suspends its supervisor fails without hanging the node', sl
   const quick = { startTimeout: 8, stop: { timeout: 1 } }
   const { said: outcome, why } = await runShadow(await t.tmp(), code, quick, { slackMs: 0 })
   t.is(outcome, 'exit')
-  t.is(why, 'the jail ended before its time')
+  t.is(why, 'the jail exited prematurely')
 })
 
 test('a command probe gets the port in the shadow, as it does live', slow, async (t) => {
@@ -88,10 +88,10 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
       require('http').createServer(answer).listen(8137, '127.0.0.1')`
   const leaks = `${serve} const kept = []; setInterval(() => kept.push(Buffer.alloc(2e7, 1)), 50)`
   const cases: readonly [string, string, object, string, string][] = [
-    ['exits', 'process.exit(3)', {}, 'exit', 'it ended with 3 before it was ready'],
-    ['zero', exitsLater, { shadow: { window: 30 } }, 'exit', 'it ended with 0 while it was watched'],
-    ['hangs', hang, { startTimeout: 1 }, 'start-timeout', 'it was not ready after 1000 ms'],
-    ['sick', unhealthy, { shadow: { window: 40 } }, 'health', 'its probes failed for 1000 ms'],
+    ['exits', 'process.exit(3)', {}, 'exit', 'the app exited with code 3 before it was ready'],
+    ['zero', exitsLater, { shadow: { window: 30 } }, 'exit', 'the app exited with code 0 during observation'],
+    ['hangs', hang, { startTimeout: 1 }, 'start-timeout', 'the app was not ready after 1000 ms'],
+    ['sick', unhealthy, { shadow: { window: 40 } }, 'health', 'health probes failed for 1000 ms'],
     [
       'eats',
       leaks,
@@ -104,7 +104,7 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
       `${serve} process.kill(process.ppid, 'SIGKILL')`,
       {},
       'exit',
-      'the jail ended before its time'
+      'the jail exited prematurely'
     ]
   ]
   const done = cases.map(async ([name, code, ota, reason, why]) => {
@@ -154,12 +154,12 @@ test(
     const folder = await t.tmp()
     const cases: readonly [string, string, string][] = [
       ['process.exit(0)', 'shadowed pass', ''],
-      ['process.exit(75)', 'shadowed unavailable', 'its probe cannot answer now (exit 75)'],
-      ['process.exit(1)', 'health', 'its probe failed: it ended with 1'],
+      ['process.exit(75)', 'shadowed unavailable', 'the shadow probe cannot answer now (exit 75)'],
+      ['process.exit(1)', 'health', 'the shadow probe failed: exited with code 1'],
       [
         "process.kill(process.pid, 'SIGTERM')",
         'health',
-        'its probe failed: it was ended by SIGTERM'
+        'the shadow probe failed: killed by SIGTERM'
       ],
       ["require('http').get('http://127.0.0.1:8137', () => process.exit(0))", 'shadowed pass', '']
     ]

@@ -132,7 +132,7 @@ test('an overlay on stopped state captures all writes of a jail', { skip }, asyn
   truncateSync(join(from, 'a'), 64 * MIB)
   if (isRoot) {
     const other = await copyState(from, join(folder, 'other'), { still: true, ways: ['overlay'] })
-    t.ok(reasonOf(other).endsWith('its files are not of the user that a jail has'), reasonOf(other))
+    t.ok(reasonOf(other).endsWith('the files do not belong to the jail user'), reasonOf(other))
     execFileSync('chown', ['-R', '65534:65534', from])
   }
   const start = clock.steadyMs()
@@ -189,7 +189,7 @@ test('a freeze must be acknowledged, and the copy must finish within it', async 
   const frozen = await take('one', { app: app(true) })
   t.alike([frozen.tag, frozen.consistency], ['copied', 'freeze'])
   const silent = await take('two', { app: app(false) })
-  t.is(reasonOf(silent), 'the app did not say that it stands still')
+  t.is(reasonOf(silent), 'the app did not confirm the freeze')
   t.alike(calls, ['freeze', 'thaw 0', 'freeze', 'thaw 0'], 'it is thawed either way')
   const still = await take('three', {})
   t.alike([still.tag, still.consistency], ['copied', 'still'], 'a stopped app needs no freeze')
@@ -208,5 +208,5 @@ test('a freeze must be acknowledged, and the copy must finish within it', async 
     asked: 'freeze',
     app: app(true)
   })
-  t.is(reasonOf(missed), 'the copy took 1100 ms, and the app stands still for 1000')
+  t.is(reasonOf(missed), 'the copy took 1100 ms, but a freeze lasts 1000 ms')
 })

@@ -40,7 +40,7 @@ test('a check has to count every durable kind, no other, and find its own schema
   t.is(resultFault(side({ cache: { is: 'ephemeral' } }, {})), null)
   t.is(resultFault(side({ store: { is: 'inPlace' } }, {})), null)
   t.is(resultFault(side(users, {})), 'the check did not count kind "users"')
-  const more = 'the check found kind "rows", which nobody declares'
+  const more = 'the check found kind "rows", which is not declared'
   t.is(resultFault(side(users, { users: 3, rows: 1 })), more)
   const { rules } = side(users, null)
   const other = { rules, found: result({ users: 3 }, 2) }
@@ -89,7 +89,7 @@ test('hashes must match for an unchanged kind when both sides have one', (t) => 
   t.is(lostKind(before, side(users, { users: [3, 'aa'] }), noneRetired), null)
   t.is(
     lostKind(before, side(users, { users: [3, 'bb'] }), noneRetired),
-    'kind "users" is not what it was'
+    'kind "users" has a different hash'
   )
   t.is(lostKind(before, side(users, { users: 3 }), noneRetired), null)
   const loose = side({ users: { count: 'atLeast' } }, { users: [3, 'bb'] })
