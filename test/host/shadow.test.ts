@@ -19,12 +19,12 @@ async function runShadow(
   code: string,
   ota: object = {},
   how: Parameters<ShadowRoom['shadow']>[2] = {}
-): Promise<{ said: string; why: string; room: ShadowRoom }> {
+): Promise<{ outcome: string; why: string; room: ShadowRoom }> {
   const fixture = await ShadowRoom.open(folder)
   await fixture.install('app', { from: { 'app.js': code, 'ota.json': otaOf(ota) } })
   const { event, report } = await fixture.shadow('app', { phoneHome: 'off' }, how)
   const outcome = event?.tag === 'failed' ? event.reason : `${event?.tag} ${report?.shadow}`
-  return { said: outcome, why: report?.why.join('; ') ?? '', room: fixture }
+  return { outcome, why: report?.why.join('; ') ?? '', room: fixture }
 }
 
 test('a good version passes its shadow run, which is then cleaned up', slow, async (t) => {
@@ -52,7 +52,7 @@ test('a version that suspends its supervisor fails without hanging the node', sl
     }
     ${serve}`
   const quick = { startTimeout: 8, stop: { timeout: 1 } }
-  const { said: outcome, why } = await runShadow(await t.tmp(), code, quick, { slackMs: 0 })
+  const { outcome, why } = await runShadow(await t.tmp(), code, quick, { slackMs: 0 })
   t.is(outcome, 'exit')
   t.is(why, 'the jail exited prematurely')
 })
@@ -60,7 +60,7 @@ test('a version that suspends its supervisor fails without hanging the node', sl
 test('a command probe gets the port in the shadow, as it does live', slow, async (t) => {
   const command = ['sh', '-c', 'test "$1" -eq "$PORT"', 'probe', '${PORT}']
   const ota = { handover: { proxy: 'bytes' }, health: { probe: { command } } }
-  const { said: outcome, why } = await runShadow(await t.tmp(), serve, ota)
+  const { outcome, why } = await runShadow(await t.tmp(), serve, ota)
   t.is(outcome, 'shadowed pass', why)
 })
 
@@ -71,7 +71,7 @@ test('a version finds its parameters in its shadow', slow, async (t) => {
     if (!same || JSON.parse(readFileSync(path, 'utf8')).rate !== 5) process.exit(9)
     ${serve}`
   const params = { rate: { type: 'integer', default: 5 } }
-  const { said: outcome, why } = await runShadow(await t.tmp(), code, {
+  const { outcome, why } = await runShadow(await t.tmp(), code, {
     params,
     start: ['node', 'app.js', '{params}']
   })
@@ -109,7 +109,7 @@ test('each kind of shadow failure has its own reason', slow, async (t) => {
   ]
   const done = cases.map(async ([name, code, ota, reason, why]) => {
     const found = await runShadow(join(folder, name), code, ota)
-    t.is(found.said, reason, name)
+    t.is(found.outcome, reason, name)
     t.ok(found.why.startsWith(why), found.why)
   })
   await Promise.all(done)
@@ -141,7 +141,7 @@ test(
     ]
     const done = cases.map(async ([name, code, ota, outcome]) => {
       const found = await runShadow(join(folder, name), code, ota)
-      t.is(found.said, outcome, `${name}: ${found.why}`)
+      t.is(found.outcome, outcome, `${name}: ${found.why}`)
     })
     await Promise.all(done)
   }
@@ -166,7 +166,7 @@ test(
     const done = cases.map(async ([probe, outcome, why], index) => {
       const ota = { shadow: { window: 1, probe: ['node', '-e', probe] } }
       const found = await runShadow(join(folder, String(index)), serve, ota)
-      t.alike([found.said, found.why], [outcome, why], probe)
+      t.alike([found.outcome, found.why], [outcome, why], probe)
     })
     await Promise.all(done)
   }

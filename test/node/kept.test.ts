@@ -40,17 +40,17 @@ function newHome(): TestHome {
 async function start(
   { disk, log }: TestHome,
   nowMs: number
-): Promise<{ pool: Pool; kept: EvidenceStore }> {
+): Promise<{ pool: Pool; store: EvidenceStore }> {
   const pool = new Pool(trustState)
   const store = await EvidenceStore.open(disk, (event) => log.push(event), { path, pool, nowMs })
-  return { pool, kept: store }
+  return { pool, store }
 }
 
 test('S104 a restart does not extend a brake', async (t) => {
   const home = newHome()
   const before = await start(home, testNowMs)
   before.pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
-  await before.kept.write()
+  await before.store.write()
   const { pool } = await start(home, testNowMs + 23 * HOUR)
   t.is(pool.brakes(hex, testNowMs + 23 * HOUR).untilMs, testNowMs + DAY)
   pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs + 23 * HOUR)
@@ -63,7 +63,7 @@ test('S38 an old beacon is not accepted again after a restart', async (t) => {
   const old = beacon({ ...base, believed: trustState, by: 21, seq: 4 })
   const newer = beacon({ ...base, believed: trustState, by: 21, seq: 5, atMs: testNowMs + 10 * MINUTE })
   for (const evidence of [old, newer]) before.pool.offer(evidence.wire, testNowMs + 10 * MINUTE)
-  await before.kept.write()
+  await before.store.write()
   const { pool } = await start(home, testNowMs + 20 * MINUTE)
   const answer = pool.offer(old.wire, testNowMs + 20 * MINUTE).answer
   t.not(answer, 'accepted')
@@ -75,14 +75,14 @@ test('S37 time without any beacon accumulates across restarts', async (t) => {
   const home = newHome()
   const before = await start(home, testNowMs)
   before.pool.freshness(testNowMs)
-  await before.kept.write()
+  await before.store.write()
   const { pool } = await start(home, testNowMs + DAY)
   t.is(pool.freshness(testNowMs + DAY).state, 'frozen')
 })
 
 test('attestations are restored, and the file is written only on change', async (t) => {
   const home = newHome()
-  const { pool, kept: store } = await start(home, testNowMs)
+  const { pool, store } = await start(home, testNowMs)
   const writes: string[] = []
   home.disk.beforeWrite = (verb, at) => {
     if (at === path) writes.push(verb)
@@ -94,7 +94,7 @@ test('attestations are restored, and the file is written only on change', async 
   t.is(writes.length, 1)
   const after = await start(home, testNowMs)
   t.alike(after.pool.attestations(hex, 0, testNowMs).organisations, ['org-11'])
-  await after.kept.write()
+  await after.store.write()
   t.is(writes.length, 1, 'loading causes no write')
 })
 
@@ -102,14 +102,14 @@ test('a damaged file is logged once and moved aside', async (t) => {
   const home = newHome()
   const first = await start(home, testNowMs)
   first.pool.offer(brake({ ...base, release, by: 1 }).wire, testNowMs)
-  await first.kept.write()
+  await first.store.write()
   const good = (await home.disk.read(path))!
   const flipped = good.slice()
   flipped[30] = flipped[30]! ^ 1
   for (const bytes of [good.subarray(0, good.byteLength - 1), flipped, new Uint8Array(0)]) {
     await home.disk.writeDurable(path, bytes)
     home.log.length = 0
-    const { pool, kept: store } = await start(home, testNowMs)
+    const { pool, store } = await start(home, testNowMs)
     t.alike(home.log, ['evidence-damaged'])
     t.absent(pool.brakes(hex, testNowMs).acts)
     t.alike(await home.disk.read(`${path}.damaged`), bytes, 'kept for inspection')
@@ -125,7 +125,7 @@ test('a damaged file is logged once and moved aside', async (t) => {
 
 test('a failed write is logged once and retried', async (t) => {
   const home = newHome()
-  const { pool, kept: store } = await start(home, testNowMs)
+  const { pool, store } = await start(home, testNowMs)
   home.disk.beforeWrite = () => {
     throw new OtaError('NO_SPACE', 'full')
   }

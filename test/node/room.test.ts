@@ -15,33 +15,33 @@ function quarantined(why: 'host' | 'own', code: 'disk' | 'port'): State {
 
 /** A monitor that reads the shortage from `shortage.text` and records its `events`. */
 function setUp(state: State) {
-  const told: Event[] = []
-  const says = { text: 'the install needs 90 MB' }
+  const events: Event[] = []
+  const shortage = { text: 'the install needs 90 MB' }
   const step = async (event: Event): Promise<boolean> => {
-    told.push(event)
+    events.push(event)
     return await Promise.resolve(true)
   }
-  const roomText = async (): Promise<string> => await Promise.resolve(says.text)
-  return { told, says, room: new Room({ hands: { state, step }, roomText }) }
+  const roomText = async (): Promise<string> => await Promise.resolve(shortage.text)
+  return { events, shortage, room: new Room({ hands: { state, step }, roomText }) }
 }
 
 test('S75 a shortage is reported, and freeing space triggers a retry', async (t) => {
-  const { told, says, room } = setUp(quarantined('host', 'disk'))
+  const { events, shortage, room } = setUp(quarantined('host', 'disk'))
   await room.look(0)
-  t.is(room.lacks.get(release), says.text)
-  says.text = ''
+  t.is(room.lacks.get(release), shortage.text)
+  shortage.text = ''
   await room.look(1)
-  t.alike(told, [], 'polling is rate limited')
+  t.alike(events, [], 'polling is rate limited')
   await room.look(MINUTE)
-  t.alike(told, [{ tag: 'retry', release, room: true }])
+  t.alike(events, [{ tag: 'retry', release, room: true }])
   t.is(room.lacks.size, 0)
 })
 
 test('without an observed shortage there is no early retry', async (t) => {
   const full = setUp(quarantined('host', 'disk'))
-  full.says.text = ''
+  full.shortage.text = ''
   for (const at of [0, MINUTE, 2 * MINUTE]) await full.room.look(at)
   const port = setUp(quarantined('host', 'port'))
   for (const at of [0, MINUTE]) await port.room.look(at)
-  t.alike([full.told, port.told, port.room.lacks.size], [[], [], 0])
+  t.alike([full.events, port.events, port.room.lacks.size], [[], [], 0])
 })

@@ -45,20 +45,20 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
   const home = new Home(disk, await t.tmp())
   await home.prepare()
   const clock = drivenClock()
-  const asked: FetchTreeOptions[] = []
+  const fetches: FetchTreeOptions[] = []
   const dropped: Bytes[] = []
   const cores: Bytes[] = []
-  const told: { event: string; facts: Facts }[] = []
+  const published: { event: string; facts: Facts }[] = []
   const events: Event[] = []
   const all = new Map([1, 2, 3, 9].map((n) => [name(n), artifact(n)]))
   if (setup.artifact !== undefined) all.set(name(2), setup.artifact)
-  const made = new Trees({
+  const fetcher = new Trees({
     clock,
     disk,
     log: () => undefined,
     store: {
       fetchTree: async (_artifact, options) => {
-        asked.push(options)
+        fetches.push(options)
         t.alike(await disk.list(`${home.path}/tmp`), ['app'], 'no partial tree remains')
         for (const sample of setup.progress ?? []) options.onProgress?.(sample)
         if (setup.error !== undefined) throw setup.error
@@ -88,7 +88,7 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
     machine: { home },
     homes: setup.homes ?? [],
     emit: (event) => void events.push(event),
-    tell: (event, facts) => void told.push({ event, facts }),
+    tell: (event, facts) => void published.push({ event, facts }),
     find: (text) => {
       const found = all.get(text)
       const n = [...all.keys()].indexOf(text) + 1
@@ -101,9 +101,9 @@ async function openFetcher(t: TestContext, setup: SetupOptions = {}) {
     known: () => [...all.values()],
     judge: () => ({ tag: 'confirmed' })
   })
-  made.open()
-  t.teardown(async () => await made.close())
-  return { made, home, clock, asked, dropped, cores, told, events }
+  fetcher.open()
+  t.teardown(async () => await fetcher.close())
+  return { fetcher, home, clock, fetches, dropped, cores, published, events }
 }
 
 async function firstEvent(events: readonly Event[]): Promise<Event> {
@@ -115,14 +115,14 @@ async function firstEvent(events: readonly Event[]): Promise<Event> {
 }
 
 test('installed versions are patch bases, and crash leftovers are removed', async (t) => {
-  const { made, home, asked, events } = await openFetcher(t)
+  const { fetcher, home, fetches, events } = await openFetcher(t)
   await disk.makeFolder(home.tree(name(1)))
   await disk.makeFolder(home.tree(name(77)))
   await disk.makeFolder(home.work(5))
   await disk.create(`${home.work(5)}/half`, fromText('half'), 0o600)
-  made.fetch(5, name(2))
+  fetcher.fetch(5, name(2))
   t.is((await firstEvent(events)).tag, 'fetched')
-  const [options] = asked
+  const [options] = fetches
   t.is(options?.into, home.work(5))
   t.alike(
     options?.bases?.map(({ folder }) => folder),
@@ -145,22 +145,22 @@ test('progress is reported once a second and on completion', async (t) => {
     msLeft: 3_000
   }
   const progress = [0, 1, 2, 3].map((blocks) => ({ ...sample, blocks }))
-  const { made, told, events } = await openFetcher(t, { progress })
-  made.fetch(5, name(2))
+  const { fetcher, published, events } = await openFetcher(t, { progress })
+  fetcher.fetch(5, name(2))
   await firstEvent(events)
   t.alike(
-    told.map(({ event, facts }) => [event, facts['blocks']]),
+    published.map(({ event, facts }) => [event, facts['blocks']]),
     [
       ['progress', 0],
       ['progress', 3]
     ]
   )
-  t.is(told[0]?.facts['release'], name(2))
+  t.is(published[0]?.facts['release'], name(2))
 })
 
 test('cores are dropped with their release unless a kept release shares them', async (t) => {
-  const { made, dropped } = await openFetcher(t)
-  made.drop([name(1), name(2)], [name(9)])
+  const { fetcher, dropped } = await openFetcher(t)
+  fetcher.drop([name(1), name(2)], [name(9)])
   while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
   t.alike(
     dropped.map(([first]) => first),
@@ -169,16 +169,16 @@ test('cores are dropped with their release unless a kept release shares them', a
 })
 
 test('S52 a node that builds fetches only the source', async (t) => {
-  const { made, home, asked, cores, events, dropped } = await openFetcher(t, { built: null })
-  made.fetch(5, name(2))
+  const { fetcher, home, fetches, cores, events, dropped } = await openFetcher(t, { built: null })
+  fetcher.fetch(5, name(2))
   t.alike((await firstEvent(events)).tag, 'fetched')
-  t.is(asked.length, 0, 'the built tree is not fetched')
+  t.is(fetches.length, 0, 'the built tree is not fetched')
   t.alike(
     cores.map(([first]) => first),
     [202]
   )
   t.alike(await disk.list(`${home.path}/tmp/5`), [], 'nothing of the build is left')
-  made.drop([name(2)], [])
+  fetcher.drop([name(2)], [])
   while (dropped.length < 3) await new Promise((resolve) => setTimeout(resolve, 5))
   t.is(dropped[2]?.[0], 202, 'the source goes with its release')
 })
@@ -187,23 +187,23 @@ test('S52 the built tree is fetched if building or fetching the source fails', a
   const cannot = new OtaError('CANNOT_BUILD', 'this machine makes no jail')
   const gone = new OtaError('NO_PEERS', 'nobody has it')
   for (const setup of [{ built: cannot }, { built: null, sourceError: gone }]) {
-    const { made, asked, events } = await openFetcher(t, setup)
-    made.fetch(5, name(2))
+    const { fetcher, fetches, events } = await openFetcher(t, setup)
+    fetcher.fetch(5, name(2))
     t.is((await firstEvent(events)).tag, 'fetched')
-    t.is(asked.length, 1)
+    t.is(fetches.length, 1)
   }
 })
 
 test('S52 S43 S53 a mismatching build fails and raises an alarm', async (t) => {
   const facts = { have: 'aa', need: 'bb' }
   for (const code of ['BUILD_MISMATCH', 'HASH_MISMATCH', 'DEPENDENCY_DRIFT'] as const) {
-    const { made, asked, events, told } = await openFetcher(t, {
+    const { fetcher, fetches, events, published } = await openFetcher(t, {
       built: new OtaError(code, 'another tree', { facts })
     })
-    made.fetch(5, name(2))
+    fetcher.fetch(5, name(2))
     t.alike(await firstEvent(events), { tag: 'failed', op: 5, reason: 'unreproducible' })
-    t.is(asked.length, 0, 'no fallback download')
-    const { event, facts: alarm } = told[0]!
+    t.is(fetches.length, 0, 'no fallback download')
+    const { event, facts: alarm } = published[0]!
     t.alike([event, alarm['code'], alarm['have'], alarm['need']], ['alarm', code, 'aa', 'bb'])
   }
   t.is(whyOf('unreproducible'), 'own')
@@ -224,17 +224,17 @@ test('nodes on one host fetch a release once, and check it at each use', async (
   const signed = artifactOf(await packTree(disk, await writeTree(from, spec)))
   const take = async () => await openFetcher(t, { homes: [`${shared}/gone`, shared], artifact: signed })
   for (let node = 0; node < 3; node++) {
-    const { made, home, asked, events } = await take()
-    made.fetch(5, name(2))
+    const { fetcher, home, fetches, events } = await take()
+    fetcher.fetch(5, name(2))
     t.is((await firstEvent(events)).tag, 'fetched')
-    t.is(asked.length, 0, 'nothing came over the network')
+    t.is(fetches.length, 0, 'nothing came over the network')
     await verifyTree(disk, home.work(5), signed)
   }
   await writeFile(`${from}/lib/a.js`, 'b')
-  const { made, asked, events } = await take()
-  made.fetch(5, name(2))
+  const { fetcher, fetches, events } = await take()
+  fetcher.fetch(5, name(2))
   t.is((await firstEvent(events)).tag, 'fetched')
-  t.is(asked.length, 1, 'a modified copy falls back to a download')
+  t.is(fetches.length, 1, 'a modified copy falls back to a download')
 })
 
 test('a tree in another home is refused unless it matches the signed one', async (t) => {
