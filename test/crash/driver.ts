@@ -13,7 +13,7 @@ process.chdir(root)
 // Crash only during the upgrade: this process exits after the first install.
 const isInstalled = existsSync(join(home, 'current'))
 const crashAfter = isInstalled ? process.env['OTA_CRASH_AFTER_EDGE'] : undefined
-const conductor = await Conductor.open(home, {
+const testDaemon = await Conductor.open(home, {
   ...(crashAfter === undefined ? {} : { crashAfter }),
   ...(shadowFlag === 'look' ? { local: noLocalApp } : {}),
   onLost: () => process.exit(0),
@@ -26,29 +26,29 @@ process.on('SIGTERM', () => process.exit(0))
 // The calling test passes valid names.
 const [first, second] = [from as AppName, to as AppName]
 if (!isInstalled) {
-  await conductor.upgrade(first)
-  await conductor.until(({ op, pointer }) => op === null && pointer !== null)
+  await testDaemon.upgrade(first)
+  await testDaemon.until(({ op, pointer }) => op === null && pointer !== null)
   process.exit(0)
 }
 if (first === second) await restartOnce()
 for (;;) {
-  const state = await conductor.until(({ op }) => op === null || op.state === 'waiting')
+  const state = await testDaemon.until(({ op }) => op === null || op.state === 'waiting')
   if (isQuarantined(state, releases[second])) break
   if (state.pointer?.release === releases[second] && state.op === null) break
-  await conductor.upgrade(second)
+  await testDaemon.upgrade(second)
 }
 setInterval(() => undefined, 60_000)
 
 function hasRestarted(): boolean {
-  return conductor.reports.some(({ again, result }) => again === true && result === 'committed')
+  return testDaemon.reports.some(({ again, result }) => again === true && result === 'committed')
 }
 
 /** Restarts the app until one restart commits within this process. */
 async function restartOnce(): Promise<void> {
   for (;;) {
-    const before = await conductor.until((state) => hasRestarted() || mayRestart(state))
+    const before = await testDaemon.until((state) => hasRestarted() || mayRestart(state))
     if (hasRestarted()) return
-    conductor.tell({ tag: 'restart' })
-    await conductor.until((state) => state !== before)
+    testDaemon.tell({ tag: 'restart' })
+    await testDaemon.until((state) => state !== before)
   }
 }

@@ -18,11 +18,11 @@ export interface Depth {
 
 /** Counts the kill points (journal writes and commands) of an uninterrupted scenario. */
 export function pointsOf(scenario: Story): number {
-  const world = installed(releaseA, scenario.rules)
-  tell(world, scenario)
-  const failure = problem(world, scenario)
+  const sim = installed(releaseA, scenario.rules)
+  tell(sim, scenario)
+  const failure = problem(sim, scenario)
   if (failure !== null) throw new Error(`${scenario.name}: ${failure} without any kill`)
-  return world.points
+  return sim.points
 }
 
 /** Kills at every point of a scenario, and again during each recovery. */
@@ -43,16 +43,16 @@ export function killEverywhere(scenario: Story, { alive, again }: Depth, tally: 
 }
 
 function runWithKills(scenario: Story, alive: boolean, kills: readonly number[]): string | null {
-  const world = installed(releaseA, scenario.rules)
+  const sim = installed(releaseA, scenario.rules)
   for (const kill of [...kills, Infinity]) {
-    world.killAfter = world.points + kill
+    sim.killAfter = sim.points + kill
     try {
-      if (world.points > 0) world.restart(alive)
-      tell(world, scenario)
-      return problem(world, scenario)
+      if (sim.points > 0) sim.restart(alive)
+      tell(sim, scenario)
+      return problem(sim, scenario)
     } catch (error) {
       if (!(error instanceof Killed)) return error instanceof Error ? error.message : 'it threw'
-      if (!hasValidPointer(world)) return 'invalid pointer'
+      if (!hasValidPointer(sim)) return 'invalid pointer'
     }
   }
   return 'it never ended'

@@ -38,11 +38,11 @@ test('nothing is renamed before it is synced, and nothing is journaled before it
     }
   })
   t.teardown(() => trace.stop())
-  const conductor = await Conductor.open(path)
-  t.teardown(async () => await conductor.close(), { order: 1 })
+  const testDaemon = await Conductor.open(path)
+  t.teardown(async () => await testDaemon.close(), { order: 1 })
   for (const app of ['stateful1', 'stateful2'] as const) {
-    await conductor.upgrade(app)
-    await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases[app])
+    await testDaemon.upgrade(app)
+    await testDaemon.until(({ op, pointer }) => op === null && pointer?.release === releases[app])
   }
   t.alike([...new Set(violations)], [])
   t.comment(`${lines} edges, ${renames} renames`)

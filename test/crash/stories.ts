@@ -211,43 +211,43 @@ export const stories: readonly Story[] = [
 ]
 
 /** Continues a scenario from the host's current state. */
-export function tell(world: World, { plot, left }: Story): void {
+export function tell(sim: World, { plot, left }: Story): void {
   for (let round = 0; round < 16; round++) {
-    const { op } = world.state
-    const isOver = op?.state === left && isFinished(world, plot)
+    const { op } = sim.state
+    const isOver = op?.state === left && isFinished(sim, plot)
     // A stuck release is still restarted.
-    if (isOver && left === 'stuck') world.pass(5_000)
+    if (isOver && left === 'stuck') sim.pass(5_000)
     if (isOver) return
-    const isUpgraded = op === null && world.state.pointer?.release === releaseB
+    const isUpgraded = op === null && sim.state.pointer?.release === releaseB
     if (isUpgraded && plot === 'undo') {
-      world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + 60_000, why: 'halted' })
-    } else if (isUpgraded && plot === 'loss') world.tell({ tag: 'rollback', acceptLoss: true })
-    else if (plot === 'crash' && op?.state === 'trial') crash(world)
-    else if (plot === 'again') world.tell({ tag: 'restart' })
+      sim.tell({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+    } else if (isUpgraded && plot === 'loss') sim.tell({ tag: 'rollback', acceptLoss: true })
+    else if (plot === 'crash' && op?.state === 'trial') crash(sim)
+    else if (plot === 'again') sim.tell({ tag: 'restart' })
     else if (plot === 'shadow') {
-      world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-      world.tell({ tag: 'shadow', release: releaseB })
-    } else upgrade(world, releaseB)
-    world.pass(plot === 'crash' ? 5_000 : 700_000)
+      sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+      sim.tell({ tag: 'shadow', release: releaseB })
+    } else upgrade(sim, releaseB)
+    sim.pass(plot === 'crash' ? 5_000 : 700_000)
   }
 }
 
 /** Checks the final state. Returns the first violation, or null. */
-export function problem(world: World, scenario: Story): string | null {
-  const { op, pointer } = world.state
+export function problem(sim: World, scenario: Story): string | null {
+  const { op, pointer } = sim.state
   const { left, or } = scenario
-  const end = or !== undefined && world.serving === or ? or : scenario.end
+  const end = or !== undefined && sim.serving === or ? or : scenario.end
   if (op?.state !== left) return `still ${op?.state ?? 'idle'}`
-  if (world.serving !== end) return `serves ${world.serving?.slice(0, 1) ?? 'nothing'}`
-  if (world.pointer?.release !== end || pointer?.release !== end) return 'wrong pointer'
+  if (sim.serving !== end) return `serves ${sim.serving?.slice(0, 1) ?? 'nothing'}`
+  if (sim.pointer?.release !== end || pointer?.release !== end) return 'wrong pointer'
   if (left === undefined && pointer.phase !== 'committed') return 'is not committed'
-  const running = [world.procs.a, world.procs.b].filter(
+  const running = [sim.procs.a, sim.procs.b].filter(
     (proc) => proc !== null && proc.role !== 'down'
   )
   if (running.length !== 1) return `${running.length} processes`
   if (running[0]?.gen !== pointer.gen) return 'runs on the wrong state generation'
-  if (world.snapshots.size > 0) return 'a copy is left'
-  return [...world.gens.values()].every(({ sealed }) => sealed) ? null : 'half a generation is left'
+  if (sim.snapshots.size > 0) return 'a copy is left'
+  return [...sim.gens.values()].every(({ sealed }) => sealed) ? null : 'half a generation is left'
 }
 
 function isFinished({ state, done }: World, plot: Script): boolean {
@@ -270,8 +270,8 @@ function isFinished({ state, done }: World, plot: Script): boolean {
   }
 }
 
-function crash(world: World): void {
+function crash(sim: World): void {
   for (const name of ['a', 'b'] as const) {
-    if (world.procs[name]?.release === releaseB) world.exit(name)
+    if (sim.procs[name]?.release === releaseB) sim.exit(name)
   }
 }

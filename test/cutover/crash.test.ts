@@ -11,16 +11,16 @@ import { Killed, releaseA, releaseB, releaseC, type World } from './world.ts'
 import type { Rules } from './rules.ts'
 
 /** Drives one upgrade to its end. */
-function drive(world: World, story: 'good' | 'undo'): void {
+function drive(sim: World, story: 'good' | 'undo'): void {
   for (let round = 0; round < 12; round++) {
-    const { state } = world
+    const { state } = sim
     const isUpgraded = state.op === null && state.pointer?.release === releaseB
     if (isUpgraded && story === 'good') return
     if (isQuarantined(state, releaseB)) return
     if (isUpgraded) {
-      world.tell({ tag: 'undo', release: releaseB, atMs: world.nowMs + 60_000, why: 'halted' })
-    } else upgrade(world, releaseB)
-    world.pass(700_000)
+      sim.tell({ tag: 'undo', release: releaseB, atMs: sim.nowMs + 60_000, why: 'halted' })
+    } else upgrade(sim, releaseB)
+    sim.pass(700_000)
   }
 }
 
@@ -34,38 +34,38 @@ const scenarios: readonly { rules: Rules; story: 'good' | 'undo' }[] = [
 
 test('replaying the journal reproduces the state', (t) => {
   for (const { rules, story } of scenarios) {
-    const world = installed(releaseA, rules)
-    drive(world, story)
-    const replayed = replay(world)
-    t.alike(replayed.op, world.state.op)
-    t.alike(replayed.quarantine, world.state.quarantine)
-    t.is(replayed.lastOp, world.state.lastOp)
-    t.is(replayed.gcAt, world.state.gcAt)
+    const sim = installed(releaseA, rules)
+    drive(sim, story)
+    const replayed = replay(sim)
+    t.alike(replayed.op, sim.state.op)
+    t.alike(replayed.quarantine, sim.state.quarantine)
+    t.is(replayed.lastOp, sim.state.lastOp)
+    t.is(replayed.gcAt, sim.state.gcAt)
   }
 })
 
 test('a release that takes the machine down three times is given up', (t) => {
-  const world = installed(releaseA)
+  const sim = installed(releaseA)
   let kills = 0
-  for (let round = 0; round < 8 && !isQuarantined(world.state, releaseB); round++) {
+  for (let round = 0; round < 8 && !isQuarantined(sim.state, releaseB); round++) {
     try {
-      world.killAfter = Infinity
-      if (round > 0) world.restart(false)
+      sim.killAfter = Infinity
+      if (round > 0) sim.restart(false)
       // The machine goes down as soon as the release starts.
-      const before = world.edges.length
-      world.killAfter = world.points + 20
-      world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-      const left = world.edges.slice(before).length
-      world.killAfter = left > 0 || world.state.op !== null ? world.writes + 2 : Infinity
-      world.tell({ tag: 'go', release: releaseB })
+      const before = sim.edges.length
+      sim.killAfter = sim.points + 20
+      sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+      const left = sim.edges.slice(before).length
+      sim.killAfter = left > 0 || sim.state.op !== null ? sim.writes + 2 : Infinity
+      sim.tell({ tag: 'go', release: releaseB })
     } catch (error) {
       if (!(error instanceof Killed)) throw error
       kills++
     }
   }
   t.is(kills, 3)
-  t.is(world.state.quarantine[0]?.code, 'rehearsal-loop')
-  t.is(world.serving, releaseA)
+  t.is(sim.state.quarantine[0]?.code, 'rehearsal-loop')
+  t.is(sim.serving, releaseA)
 })
 
 const slotNames = ['a', 'b'] as const
@@ -127,9 +127,9 @@ const anyEvent: fc.Arbitrary<Event> = fc
 /** Every state that the scenarios pass through. */
 function statesSeen(): readonly State[] {
   return allStories.flatMap((story) => {
-    const world = installed(releaseA, story.rules)
-    tellStory(world, story)
-    return world.states
+    const sim = installed(releaseA, story.rules)
+    tellStory(sim, story)
+    return sim.states
   })
 }
 

@@ -13,34 +13,34 @@ const withShadow = { shadow: 'prefer', phoneHome: 'prefer' } as const
 const exclusiveLevel2 = { handover: 'exclusive', level: 2 } as const
 const migrating = { handover: 'exclusive', transition: true, back: 'snapshot' } as const
 
-function tagsOf(world: World): readonly string[] {
-  return world.done.map((command) => command.tag)
+function tagsOf(sim: World): readonly string[] {
+  return sim.done.map((command) => command.tag)
 }
 
 test('a rehearsal precedes the handover, and guards are checked again after it', (t) => {
-  const world = installed(releaseA, { plan: withShadow })
-  upgrade(world, releaseB)
-  t.alike(world.edges, [1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 13, 14, 15])
-  t.is(world.commands('confirm').length, 2, 'before the rehearsal and before the hand-over')
-  t.alike(world.state.op?.verdicts, { shadow: 'pass', phoneHome: 'pass' })
-  t.is(world.snapshots.size, 0, 'the copy is dropped')
-  world.pass(700_000)
-  const [report] = world.commands('report')
+  const sim = installed(releaseA, { plan: withShadow })
+  upgrade(sim, releaseB)
+  t.alike(sim.edges, [1, 2, 3, 4, 6, 7, 8, 9, 10, 11, 13, 14, 15])
+  t.is(sim.commands('confirm').length, 2, 'before the rehearsal and before the hand-over')
+  t.alike(sim.state.op?.verdicts, { shadow: 'pass', phoneHome: 'pass' })
+  t.is(sim.snapshots.size, 0, 'the copy is dropped')
+  sim.pass(700_000)
+  const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.verdicts?.phoneHome === 'pass')
 })
 
 test('a shadow-only turn is reported and returns to waiting (edge 12)', (t) => {
-  const world = installed(releaseA, { plan: withShadow })
-  world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  world.tell({ tag: 'shadow', release: releaseB })
-  t.is(world.edges.at(-1), 12)
-  t.is(world.state.op?.turn, 'no')
-  t.is(world.state.op?.rehearsals, 0)
-  const [report] = world.commands('report')
+  const sim = installed(releaseA, { plan: withShadow })
+  sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.tell({ tag: 'shadow', release: releaseB })
+  t.is(sim.edges.at(-1), 12)
+  t.is(sim.state.op?.turn, 'no')
+  t.is(sim.state.op?.rehearsals, 0)
+  const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === null)
-  world.tell({ tag: 'go', release: releaseB })
-  t.is(world.serving, releaseB, 'and rehearses again for its own turn')
-  t.is(world.commands('snapshot').length, 2)
+  sim.tell({ tag: 'go', release: releaseB })
+  t.is(sim.serving, releaseB, 'and rehearses again for its own turn')
+  t.is(sim.commands('snapshot').length, 2)
 })
 
 test('an unavailable check is recorded under prefer and blocks under require', (t) => {
@@ -51,71 +51,71 @@ test('an unavailable check is recorded under prefer and blocks under require', (
   t.alike(prefers.state.op?.verdicts, { shadow: 'unavailable', phoneHome: 'unavailable' })
   for (const stage of ['snapshot', 'rehearse', 'shadow'] as const) {
     const plan = { ...withShadow, phoneHome: 'require' } as const
-    const world = installed(releaseA, { plan, [stage]: 'unavailable' })
-    upgrade(world, releaseB)
-    t.is(world.edges.at(-1), 27, stage)
-    t.is(world.serving, releaseA)
-    t.is(world.state.op?.state, 'waiting')
-    t.absent(isQuarantined(world.state, releaseB), 'no vote')
-    const [report] = world.commands('report')
+    const sim = installed(releaseA, { plan, [stage]: 'unavailable' })
+    upgrade(sim, releaseB)
+    t.is(sim.edges.at(-1), 27, stage)
+    t.is(sim.serving, releaseA)
+    t.is(sim.state.op?.state, 'waiting')
+    t.absent(isQuarantined(sim.state, releaseB), 'no vote')
+    const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'blocked')
-    world.tell({ tag: 'go', release: releaseB })
-    t.is(world.edges.at(-1), 27, 'no retry before the delay')
-    world.rules = { plan }
-    world.pass(HOUR)
-    world.tell({ tag: 'go', release: releaseB })
-    t.is(world.serving, releaseB, 'the machine was set right')
+    sim.tell({ tag: 'go', release: releaseB })
+    t.is(sim.edges.at(-1), 27, 'no retry before the delay')
+    sim.rules = { plan }
+    sim.pass(HOUR)
+    sim.tell({ tag: 'go', release: releaseB })
+    t.is(sim.serving, releaseB, 'the machine was set right')
   }
 })
 
 test('a migration that cannot be rehearsed is never run', (t) => {
-  const world = installed(releaseA, { plan: migrating, rehearse: 'unavailable' })
-  upgrade(world, releaseB)
-  t.is(world.edges.at(-1), 27)
-  t.is(world.commands('migrate').length, 0)
+  const sim = installed(releaseA, { plan: migrating, rehearse: 'unavailable' })
+  upgrade(sim, releaseB)
+  t.is(sim.edges.at(-1), 27)
+  t.is(sim.commands('migrate').length, 0)
 })
 
 test('a failed check quarantines the release; a shadow-only turn reports shadowed', (t) => {
   for (const reason of ['phone-home', 'shadow-write', 'health', 'over-limit'] as const) {
-    const world = installed(releaseA, { plan: withShadow, shadow: reason })
-    upgrade(world, releaseB)
-    t.is(world.edges.at(-1), 28)
-    t.is(world.state.quarantine[0]?.code, reason)
-    t.is(world.serving, releaseA)
-    const [report] = world.commands('report')
+    const sim = installed(releaseA, { plan: withShadow, shadow: reason })
+    upgrade(sim, releaseB)
+    t.is(sim.edges.at(-1), 28)
+    t.is(sim.state.quarantine[0]?.code, reason)
+    t.is(sim.serving, releaseA)
+    const [report] = sim.commands('report')
     t.ok(report?.tag === 'report' && report.result === 'failed')
     const check = reason === 'phone-home' ? 'phoneHome' : 'shadow'
     t.ok(report?.tag === 'report' && report.verdicts?.[check] === 'fail')
   }
-  const world = installed(releaseA, { plan: withShadow, shadow: 'phone-home' })
-  world.tell({ tag: 'want', release: releaseB, kind: 'code' })
-  world.tell({ tag: 'shadow', release: releaseB })
-  const [report] = world.commands('report')
+  const sim = installed(releaseA, { plan: withShadow, shadow: 'phone-home' })
+  sim.tell({ tag: 'want', release: releaseB, kind: 'code' })
+  sim.tell({ tag: 'shadow', release: releaseB })
+  const [report] = sim.commands('report')
   t.ok(report?.tag === 'report' && report.result === 'shadowed' && report.why === 'own')
 })
 
 test('a hook gets three retries, then the failure is attributed to the host', (t) => {
-  const world = installed(releaseA, { plan: migrating, rehearse: 'retry-later' })
-  upgrade(world, releaseB)
-  const attempts = (): number => world.commands('rehearse').length
+  const sim = installed(releaseA, { plan: migrating, rehearse: 'retry-later' })
+  upgrade(sim, releaseB)
+  const attempts = (): number => sim.commands('rehearse').length
   for (const [i, delay] of [MINUTE, 5 * MINUTE, 15 * MINUTE].entries()) {
     t.is(attempts(), i + 1)
-    world.pass(delay - 1)
+    sim.pass(delay - 1)
     t.is(attempts(), i + 1)
-    world.pass(1)
+    sim.pass(1)
   }
   t.is(attempts(), 4)
-  t.is(world.state.quarantine[0]?.code, 'hook-retries')
-  t.is(world.state.quarantine[0]?.why, 'host')
+  t.is(sim.state.quarantine[0]?.code, 'hook-retries')
+  t.is(sim.state.quarantine[0]?.why, 'host')
 })
 
 test('hold, halt and a newer release end a rehearsal wherever it is', (t) => {
   const rules = { plan: withShadow, shadow: 'silent' } as const
   const begun = (): World => {
-    const world = installed(releaseA, rules)
-    upgrade(world, releaseB)
-    t.is(world.state.op?.state, 'shadow')
-    return world
+    const sim = installed(releaseA, rules)
+    upgrade(sim, releaseB)
+    t.is(sim.state.op?.state, 'shadow')
+    return sim
   }
   const held = begun()
   held.tell({ tag: 'hold', on: true })
@@ -135,48 +135,48 @@ test('hold, halt and a newer release end a rehearsal wherever it is', (t) => {
 })
 
 test('level 2 exclusive: the new version loads, the old one releases and can resume', (t) => {
-  const world = installed(releaseA, { plan: exclusiveLevel2 })
-  upgrade(world, releaseB)
-  const tags = tagsOf(world)
+  const sim = installed(releaseA, { plan: exclusiveLevel2 })
+  upgrade(sim, releaseB)
+  const tags = tagsOf(sim)
   const order = ['start', 'release', 'flip', 'takeover'].map((tag) => tags.indexOf(tag))
   t.alike(
     order,
     order.toSorted((a, b) => a - b)
   )
-  t.is(world.procs.a?.role, 'released')
-  t.is(world.serving, releaseB)
-  world.exit('b')
-  t.is(world.serving, releaseA)
-  t.is(world.commands('start').length, 1, 'the old one never stopped')
-  t.is(world.commands('resume').length, 1)
+  t.is(sim.procs.a?.role, 'released')
+  t.is(sim.serving, releaseB)
+  sim.exit('b')
+  t.is(sim.serving, releaseA)
+  t.is(sim.commands('start').length, 1, 'the old one never stopped')
+  t.is(sim.commands('resume').length, 1)
 })
 
 test('a release timeout of the old version is attributed to the host', (t) => {
-  const world = installed(releaseA, { plan: exclusiveLevel2, release: 'release-timeout' })
-  upgrade(world, releaseB)
-  t.is(world.edges.at(-1), 30)
-  t.is(world.state.quarantine[0]?.code, 'baseline-bad')
-  t.is(world.state.quarantine[0]?.why, 'host')
-  t.is(world.serving, releaseA)
+  const sim = installed(releaseA, { plan: exclusiveLevel2, release: 'release-timeout' })
+  upgrade(sim, releaseB)
+  t.is(sim.edges.at(-1), 30)
+  t.is(sim.state.quarantine[0]?.code, 'baseline-bad')
+  t.is(sim.state.quarantine[0]?.why, 'host')
+  t.is(sim.serving, releaseA)
 })
 
 test('a takeover timeout rolls back, and a resume timeout causes a cold start', (t) => {
   const late = { plan: exclusiveLevel2, takeover: 'takeover-timeout' } as const
-  const world = installed(releaseA, { ...late, resume: 'takeover-timeout' })
-  upgrade(world, releaseB)
-  t.is(world.state.quarantine[0]?.code, 'start-timeout')
-  t.is(world.serving, releaseA)
-  t.is(world.commands('start').length, 2, 'the old one had to be started')
+  const sim = installed(releaseA, { ...late, resume: 'takeover-timeout' })
+  upgrade(sim, releaseB)
+  t.is(sim.state.quarantine[0]?.code, 'start-timeout')
+  t.is(sim.serving, releaseA)
+  t.is(sim.commands('start').length, 2, 'the old one had to be started')
 })
 
 test('migration runs after the writer stops and before the flip', (t) => {
-  const world = installed(releaseA, { plan: migrating })
-  upgrade(world, releaseB)
-  const tags = tagsOf(world)
+  const sim = installed(releaseA, { plan: migrating })
+  upgrade(sim, releaseB)
+  const tags = tagsOf(sim)
   t.ok(tags.indexOf('end') < tags.indexOf('migrate'))
   t.ok(tags.indexOf('migrate') < tags.indexOf('flip'))
-  t.not(world.pointer?.gen, '1-1')
-  t.alike(world.pointer?.prev, { release: releaseA, gen: '1-1', back: 'snapshot' })
+  t.not(sim.pointer?.gen, '1-1')
+  t.alike(sim.pointer?.prev, { release: releaseA, gen: '1-1', back: 'snapshot' })
 })
 
 /** Expected rollback result per kind of migration, on trial and after the commit. */
@@ -213,59 +213,59 @@ test('each kind of migration rolls back as declared, on trial and after commit',
   }
 })
 
-function rollbackResult(world: World): string {
-  if (world.state.op?.state === 'stuck') return 'stuck'
-  if (world.pointer?.release === releaseB) return 'kept'
-  const rejected = [...world.gens.values()].filter((gen) => gen.rejected).length
-  if (world.pointer?.gen === '1-1') return 'first'
+function rollbackResult(sim: World): string {
+  if (sim.state.op?.state === 'stuck') return 'stuck'
+  if (sim.pointer?.release === releaseB) return 'kept'
+  const rejected = [...sim.gens.values()].filter((gen) => gen.rejected).length
+  if (sim.pointer?.gen === '1-1') return 'first'
   return rejected === 1 ? 'third' : 'nothing was rejected'
 }
 
 test('a rollback that loses data needs acceptLoss', (t) => {
-  const world = installed(releaseA, { plan: { ...migrating, back: 'none' } })
-  upgrade(world, releaseB)
-  world.pass(700_000)
-  const left = world.pointer?.gen ?? ''
-  world.tell({ tag: 'rollback' })
-  t.is(world.serving, releaseB)
-  world.tell({ tag: 'rollback', acceptLoss: true })
-  t.is(world.serving, releaseA)
-  t.is(world.pointer?.gen, '1-1')
-  t.ok(world.gens.get(left)?.rejected, 'the abandoned generation is kept and marked')
+  const sim = installed(releaseA, { plan: { ...migrating, back: 'none' } })
+  upgrade(sim, releaseB)
+  sim.pass(700_000)
+  const left = sim.pointer?.gen ?? ''
+  sim.tell({ tag: 'rollback' })
+  t.is(sim.serving, releaseB)
+  sim.tell({ tag: 'rollback', acceptLoss: true })
+  t.is(sim.serving, releaseA)
+  t.is(sim.pointer?.gen, '1-1')
+  t.ok(sim.gens.get(left)?.rejected, 'the abandoned generation is kept and marked')
 })
 
 test('there is no rollback to an aborted version below the floor', (t) => {
-  const world = installed(releaseA)
-  upgrade(world, releaseB)
-  world.tell({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
-  world.exit('b')
-  t.is(world.state.op?.state, 'stuck')
-  t.alike(world.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })
-  world.pass(2_000)
-  t.is(world.serving, releaseB, 'kept alive all the same')
-  upgrade(world, releaseC)
-  t.is(world.serving, releaseC, 'the next one ends it')
+  const sim = installed(releaseA)
+  upgrade(sim, releaseB)
+  sim.tell({ tag: 'floor', barred: [releaseA], dead: [releaseA] })
+  sim.exit('b')
+  t.is(sim.state.op?.state, 'stuck')
+  t.alike(sim.commands('alarm').at(-1), { tag: 'alarm', what: 'kept', release: releaseB })
+  sim.pass(2_000)
+  t.is(sim.serving, releaseB, 'kept alive all the same')
+  upgrade(sim, releaseC)
+  t.is(sim.serving, releaseC, 'the next one ends it')
 })
 
 test('every edge is covered by a scenario', (t) => {
   const taken = new Set<number>()
-  const note = (world: World): void => world.edges.forEach((edge) => taken.add(edge))
+  const note = (sim: World): void => sim.edges.forEach((edge) => taken.add(edge))
   for (const scenario of stories) {
-    const world = installed(releaseA, scenario.rules)
-    tell(world, scenario)
-    note(world)
+    const sim = installed(releaseA, scenario.rules)
+    tell(sim, scenario)
+    note(sim)
   }
-  for (const world of extraRuns()) note(world)
+  for (const sim of extraRuns()) note(sim)
   const never = Object.keys(EDGES).filter((edge) => !taken.has(Number(edge)))
   // Edge 29 is covered in robustness.test.ts; 38 writes another kind of journal line.
   t.alike(never, ['29', '38'])
 })
 
 function upgradeThen(plan: Partial<HandoverPlan>, ...events: readonly Event[]): World {
-  const world = installed(releaseA, { plan, shadow: 'silent' })
-  upgrade(world, releaseB)
-  for (const event of events) world.tell(event)
-  return world
+  const sim = installed(releaseA, { plan, shadow: 'silent' })
+  upgrade(sim, releaseB)
+  for (const event of events) sim.tell(event)
+  return sim
 }
 
 /** Runs that cover the edges no upgrade scenario takes. */

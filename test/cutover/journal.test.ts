@@ -40,10 +40,10 @@ test('a pointer round-trips, and any changed byte is detected', async (t) => {
 })
 
 function sample(): Uint8Array {
-  const world = installed(releaseA)
-  upgrade(world, releaseB)
-  world.pass(700_000)
-  return world.journal
+  const sim = installed(releaseA)
+  upgrade(sim, releaseB)
+  sim.pass(700_000)
+  return sim.journal
 }
 
 test('a journal cut off anywhere loses its last line at most', (t) => {
@@ -96,16 +96,16 @@ test('a journal from an older version with fewer fields is readable', (t) => {
 })
 
 test('an interrupted rehearsal is recovered as waiting', (t) => {
-  const world = installed(releaseA, {
+  const sim = installed(releaseA, {
     plan: { shadow: 'prefer', phoneHome: 'require', level: 2, back: 'snapshot' },
     shadow: 'silent'
   })
-  upgrade(world, releaseB)
-  const last = decodeJournal(world.journal).lines.at(-1)
+  upgrade(sim, releaseB)
+  const last = decodeJournal(sim.journal).lines.at(-1)
   t.ok(last?.tag === 'edge' && last.state === 'shadow' && last.phoneHome === 'require')
-  world.restart(false)
-  t.is(world.state.op?.state, 'waiting')
-  t.is(world.state.op?.rehearsals, 1)
-  t.is(world.state.op?.back, 'snapshot')
-  t.is(world.serving, releaseA)
+  sim.restart(false)
+  t.is(sim.state.op?.state, 'waiting')
+  t.is(sim.state.op?.rehearsals, 1)
+  t.is(sim.state.op?.back, 'snapshot')
+  t.is(sim.serving, releaseA)
 })

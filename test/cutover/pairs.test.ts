@@ -133,10 +133,10 @@ function statesByName(): ReadonlyMap<StateName, readonly State[]> {
   const found = new Map<StateName, State[]>()
   // Restarts use the same edges but do not upgrade to `releaseB`.
   for (const scenario of stories.filter(({ plot }) => plot !== 'again')) {
-    const world = installed(releaseA, scenario.rules)
-    const before = world.states.length
-    tell(world, scenario)
-    for (const state of world.states.slice(before)) {
+    const sim = installed(releaseA, scenario.rules)
+    const before = sim.states.length
+    tell(sim, scenario)
+    for (const state of sim.states.slice(before)) {
       const name = state.op?.state ?? 'idle'
       if (name === 'built') continue
       const group = found.get(name) ?? []

@@ -12,8 +12,8 @@ import { releaseA, releaseB, type World } from './world.ts'
 const bounded = { handover: 'exclusive', shadow: 'prefer', maxPauseMs: 5_000 } as const
 const migrating = { ...bounded, transition: true, back: 'snapshot' } as const
 
-function lastReason(world: World): string | undefined {
-  return world.state.quarantine.at(-1)?.code
+function lastReason(sim: World): string | undefined {
+  return sim.state.quarantine.at(-1)?.code
 }
 
 test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
@@ -23,17 +23,17 @@ test('a slow rehearsal keeps the release waiting without quarantine', (t) => {
     [migrating, { migration: 1_700, start: 1_700 }]
   ]
   for (const [plan, tookMs] of slow) {
-    const world = installed(releaseA, { plan, tookMs })
-    upgrade(world, releaseB)
-    t.is(world.edges.at(-1), 27)
-    t.is(world.serving, releaseA, 'which was never interrupted')
-    t.is(world.commands('end').length + world.commands('release').length, 0)
-    t.is(world.state.op?.reason, 'pause')
-    t.absent(isQuarantined(world.state, releaseB))
-    world.rules = { plan }
-    world.pass(HOUR)
-    world.tell({ tag: 'go', release: releaseB })
-    t.is(world.serving, releaseB, 'a faster retry succeeds')
+    const sim = installed(releaseA, { plan, tookMs })
+    upgrade(sim, releaseB)
+    t.is(sim.edges.at(-1), 27)
+    t.is(sim.serving, releaseA, 'which was never interrupted')
+    t.is(sim.commands('end').length + sim.commands('release').length, 0)
+    t.is(sim.state.op?.reason, 'pause')
+    t.absent(isQuarantined(sim.state, releaseB))
+    sim.rules = { plan }
+    sim.pass(HOUR)
+    sim.tell({ tag: 'go', release: releaseB })
+    t.is(sim.serving, releaseB, 'a faster retry succeeds')
   }
 })
 
@@ -83,21 +83,21 @@ test('a handover that exceeds the limit is rolled back (edges 30, 31)', (t) => {
 
 test('a slow start is tolerated when rollback is impossible', (t) => {
   const plan = { ...migrating, back: 'none' } as const
-  const world = installed(releaseA, { plan, start: { [releaseB]: 'silent' } })
-  upgrade(world, releaseB)
-  world.pass(30_000)
-  t.is(world.state.op?.state, 'trial')
-  world.tell({ tag: 'healthy', slot: 'b' })
-  t.is(world.routed, 'b')
+  const sim = installed(releaseA, { plan, start: { [releaseB]: 'silent' } })
+  upgrade(sim, releaseB)
+  sim.pass(30_000)
+  t.is(sim.state.op?.state, 'trial')
+  sim.tell({ tag: 'healthy', slot: 'b' })
+  t.is(sim.routed, 'b')
 })
 
 test('S70 a version that never served is rolled back at its first exit', (t) => {
   const start = { [releaseB]: 'exit' } as const
-  const world = installed(releaseA, { plan: { handover: 'exclusive' }, start })
-  upgrade(world, releaseB)
-  t.is(world.serving, releaseA)
-  t.is(lastReason(world), 'exit')
-  t.is(world.commands('start').filter((one) => one.tag === 'start' && one.slot === 'b').length, 1)
+  const sim = installed(releaseA, { plan: { handover: 'exclusive' }, start })
+  upgrade(sim, releaseB)
+  t.is(sim.serving, releaseA)
+  t.is(lastReason(sim), 'exit')
+  t.is(sim.commands('start').filter((one) => one.tag === 'start' && one.slot === 'b').length, 1)
   const late = installed(releaseA, { plan: { handover: 'exclusive' } })
   upgrade(late, releaseB)
   late.exit('b')

@@ -8,24 +8,24 @@ import { World } from './world.ts'
 /** A simulated host with `release` installed and committed. */
 export function installed(release: string, rules: Rules = {}): World {
   const level = rules.plan?.level ?? 0
-  const world = new World({ plan: { level } })
-  upgrade(world, release)
-  world.pass(700_000)
-  world.rules = rules
-  world.done.length = 0
-  world.edges.length = 0
-  world.writes = 0
-  world.points = 0
-  return world
+  const sim = new World({ plan: { level } })
+  upgrade(sim, release)
+  sim.pass(700_000)
+  sim.rules = rules
+  sim.done.length = 0
+  sim.edges.length = 0
+  sim.writes = 0
+  sim.points = 0
+  return sim
 }
 
 /** Requests `release` and allows its cutover. */
-export function upgrade(world: World, release: string): void {
-  world.tell({ tag: 'want', release, kind: 'code' })
-  world.tell({ tag: 'go', release })
+export function upgrade(sim: World, release: string): void {
+  sim.tell({ tag: 'want', release, kind: 'code' })
+  sim.tell({ tag: 'go', release })
 }
 
 /** Replays the journal. The result must match the persistent part of the live state. */
-export function replay(world: World): State {
-  return decodeJournal(world.journal).lines.reduce(applyLine, emptyState)
+export function replay(sim: World): State {
+  return decodeJournal(sim.journal).lines.reduce(applyLine, emptyState)
 }

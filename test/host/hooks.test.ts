@@ -115,10 +115,10 @@ function isRunning(pid: number): boolean {
 }
 
 test('operator hooks run around the handover, and a failing before hook stops it', async (t) => {
-  const lab = await Lab.open(t)
-  const from = await lab.first({ ada: 'Ada' })
-  const logFile = join(lab.home.path, 'said')
-  const script = join(lab.home.path, 'hook')
+  const fixture = await Lab.open(t)
+  const from = await fixture.first({ ada: 'Ada' })
+  const logFile = join(fixture.home.path, 'said')
+  const script = join(fixture.home.path, 'hook')
   await writeFile(script, `#!/bin/sh\necho "$1 $OTA_OP $OTA_STATE_DIR" >> ${logFile}\nexit $2\n`)
   await chmod(script, 0o755)
   const withExitCode = (code: number): LocalApp => ({
@@ -127,27 +127,27 @@ test('operator hooks run around the handover, and a failing before hook stops it
   })
   const prev = { ...from, back: 'code' as const }
   const next = { op: 2, release: two, gen: from.gen, prev }
-  lab.local = withExitCode(1)
-  t.alike(await lab.flip({ ...next, phase: 'trial' }), {
+  fixture.local = withExitCode(1)
+  t.alike(await fixture.flip({ ...next, phase: 'trial' }), {
     tag: 'flip-failed',
     seq: 2,
     reason: 'hook'
   })
-  t.is((await lab.home.pointer())?.release, one, 'the pointer never left the old version')
-  lab.local = withExitCode(0)
-  t.is((await lab.flip({ ...next, phase: 'trial' })).tag, 'flipped')
+  t.is((await fixture.home.pointer())?.release, one, 'the pointer never left the old version')
+  fixture.local = withExitCode(0)
+  t.is((await fixture.flip({ ...next, phase: 'trial' })).tag, 'flipped')
   t.is(
-    (await lab.flip({ ...next, phase: 'committed' })).tag,
+    (await fixture.flip({ ...next, phase: 'committed' })).tag,
     'flipped',
     'a failing after hook is ignored'
   )
   t.alike(readFileSync(logFile, 'utf8').split('\n'), [
-    `before 2 ${lab.home.gens.path(from.gen)}`,
-    `before 2 ${lab.home.gens.path(from.gen)}`,
-    `after 2 ${lab.home.gens.path(from.gen)}`,
+    `before 2 ${fixture.home.gens.path(from.gen)}`,
+    `before 2 ${fixture.home.gens.path(from.gen)}`,
+    `after 2 ${fixture.home.gens.path(from.gen)}`,
     ''
   ])
-  lab.local = withExitCode(1)
-  t.is((await lab.flip({ op: 2, ...from, phase: 'committed', prev: null })).tag, 'flipped')
+  fixture.local = withExitCode(1)
+  t.is((await fixture.flip({ op: 2, ...from, phase: 'committed', prev: null })).tag, 'flipped')
   t.is(readFileSync(logFile, 'utf8').split('\n').length, 4, 'a rollback runs no hooks')
 })

@@ -205,19 +205,19 @@ test('a run spec round-trips, and an older one gets defaults', async (t) => {
 })
 
 test("an operator's command that is not in the new tree keeps the old version", async (t) => {
-  const lab = await Lab.open(t)
-  const from = await lab.first({ ada: 'Ada' })
-  await lab.place(two, 'stateful-1')
+  const fixture = await Lab.open(t)
+  const from = await fixture.first({ ada: 'Ada' })
+  await fixture.place(two, 'stateful-1')
   const tried = async (command: readonly string[]) => {
-    lab.local = { ...noLocalApp, command }
-    return await lab.prepare(2, two, from)
+    fixture.local = { ...noLocalApp, command }
+    return await fixture.prepare(2, two, from)
   }
   t.alike(await tried(['bin/gone', '{state}']), { tag: 'failed', op: 2, reason: 'command' })
   t.alike(await tried(['no-such-program']), { tag: 'failed', op: 2, reason: 'command' })
   t.is((await tried(['node', 'server.js'])).tag, 'prepared')
-  await writeFile(join(lab.home.tree(two), 'run'), '#!/bin/sh\n', { mode: 0o755 })
+  await writeFile(join(fixture.home.tree(two), 'run'), '#!/bin/sh\n', { mode: 0o755 })
   t.is((await tried(['./run'])).tag, 'prepared')
-  const stored = await readFile(lab.home.runSpec(two), 'utf8')
+  const stored = await readFile(fixture.home.runSpec(two), 'utf8')
   t.ok(stored.includes('"overridden":true'))
 })
 

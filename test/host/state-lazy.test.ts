@@ -37,12 +37,12 @@ test('a new version serves while its state migrates lazily', options, async (t) 
 
 test('equal state has one digest on all nodes after a migration', options, async (t) => {
   const digestOf = async (known: Readonly<Record<string, string>>, app = 'stateful-2') => {
-    const lab = await Lab.open(t)
-    const from = await lab.first(known)
-    await lab.place(two, app)
-    await lab.prepare(2, two, from)
-    const made = await lab.state.perform({ tag: 'migrate', op: 2, release: two, from })
-    return made.tag === 'sealed' ? await lab.home.gens.digestOf(made.gen) : null
+    const fixture = await Lab.open(t)
+    const from = await fixture.first(known)
+    await fixture.place(two, app)
+    await fixture.prepare(2, two, from)
+    const made = await fixture.state.perform({ tag: 'migrate', op: 2, release: two, from })
+    return made.tag === 'sealed' ? await fixture.home.gens.digestOf(made.gen) : null
   }
   const digest = await digestOf(users)
   t.ok(/^[0-9a-f]{64}$/.test(digest ?? ''))

@@ -52,19 +52,19 @@ function journalOf(lines: readonly JournalDraft[]): Buffer {
   return Buffer.concat(lines.map((line, index) => encodeJournalLine(line, index + 1, 0)))
 }
 
-function replace(lab: Lab, name: string, content: Uint8Array | string | null): void {
-  if (content === null) rmSync(join(lab.home.path, name), { force: true, recursive: true })
-  else writeFileSync(join(lab.home.path, name), content)
+function replace(fixture: Lab, name: string, content: Uint8Array | string | null): void {
+  if (content === null) rmSync(join(fixture.home.path, name), { force: true, recursive: true })
+  else writeFileSync(join(fixture.home.path, name), content)
 }
 
 /** A home that migrated from 1-1 to 2-2 and has written to 2-2 since. */
 async function migrated(t: TestContext): Promise<Lab> {
-  const lab = await Lab.open(t)
-  await lab.first({ ada: 'Ada' })
-  await lab.home.gens.seal(await lab.home.gens.make({ ...draft, from: '1-1', op: 2 }))
-  await lab.perform({ tag: 'flip', pointer: second })
-  replace(lab, 'state/2-2/data', 'acknowledged')
-  return lab
+  const fixture = await Lab.open(t)
+  await fixture.first({ ada: 'Ada' })
+  await fixture.home.gens.seal(await fixture.home.gens.make({ ...draft, from: '1-1', op: 2 }))
+  await fixture.perform({ tag: 'flip', pointer: second })
+  replace(fixture, 'state/2-2/data', 'acknowledged')
+  return fixture
 }
 
 /** Recovers as the daemon does, then runs every kind of clean-up. */
@@ -86,7 +86,7 @@ test(
   'the app gets its newest data whatever happened to pointer and journal',
   { timeout: 120_000 },
   async (t) => {
-    const lab = await migrated(t)
+    const fixture = await migrated(t)
     const lost = { missing: null, empty: '', garbage: 'garbage\n' }
     const pointers = { ...lost, stale: encodePointer(first), intact: encodePointer(second) }
     const journals = {
@@ -100,14 +100,14 @@ test(
     for (const [pointerIs, pointer] of Object.entries(pointers)) {
       for (const [journalIs, journal] of Object.entries(journals)) {
         const label = `pointer ${pointerIs}, journal ${journalIs}`
-        replace(lab, 'current', pointer)
-        replace(lab, 'journal', journal)
-        const state = await restart(lab)
-        const gen = state.pointer?.gen ?? (await lab.home.gens.forFirstInstall(draft))
-        t.is(readFileSync(join(lab.home.gens.path(gen), 'data'), 'utf8'), 'acknowledged', label)
+        replace(fixture, 'current', pointer)
+        replace(fixture, 'journal', journal)
+        const state = await restart(fixture)
+        const gen = state.pointer?.gen ?? (await fixture.home.gens.forFirstInstall(draft))
+        t.is(readFileSync(join(fixture.home.gens.path(gen), 'data'), 'utf8'), 'acknowledged', label)
         t.ok(state.fault !== null || state.lastOp === 2, 'op numbers are not reused')
         if (pointerIs === 'intact' || journalIs === 'intact' || journalIs === 'damaged') {
-          t.alike([await lab.home.pointer(), state.op], [second, null], label)
+          t.alike([await fixture.home.pointer(), state.op], [second, null], label)
         }
       }
     }
@@ -115,34 +115,34 @@ test(
 )
 
 test('a pointer that was proposed and abandoned is not restored', async (t) => {
-  const lab = await Lab.open(t)
-  await lab.first({})
-  replace(lab, 'current', null)
-  replace(lab, 'journal', journalOf([...history.slice(0, 7), edgeLine(emptyState, 30)]))
-  t.alike((await restart(lab)).pointer, first)
+  const fixture = await Lab.open(t)
+  await fixture.first({})
+  replace(fixture, 'current', null)
+  replace(fixture, 'journal', journalOf([...history.slice(0, 7), edgeLine(emptyState, 30)]))
+  t.alike((await restart(fixture)).pointer, first)
 })
 
 test('a rebuilt pointer does not name a predecessor that was removed', async (t) => {
-  const lab = await migrated(t)
-  replace(lab, 'current', null)
-  replace(lab, 'journal', journalOf([...history, { tag: 'gc', release: one }]))
-  t.alike((await restart(lab)).pointer, { ...second, seq: 5, prev: null })
+  const fixture = await migrated(t)
+  replace(fixture, 'current', null)
+  replace(fixture, 'journal', journalOf([...history, { tag: 'gc', release: one }]))
+  t.alike((await restart(fixture)).pointer, { ...second, seq: 5, prev: null })
 })
 
 test('with every record lost, data is reused and another schema is refused', async (t) => {
-  const lab = await migrated(t)
-  for (const name of ['current', 'state/live', 'state/2-2.meta']) replace(lab, name, null)
-  await restart(lab)
-  t.is(await lab.home.gens.forFirstInstall(draft), '2-2')
-  t.alike(await lab.prepare(3, one, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
+  const fixture = await migrated(t)
+  for (const name of ['current', 'state/live', 'state/2-2.meta']) replace(fixture, name, null)
+  await restart(fixture)
+  t.is(await fixture.home.gens.forFirstInstall(draft), '2-2')
+  t.alike(await fixture.prepare(3, one, null), { tag: 'failed', op: 3, reason: 'not-eligible' })
 })
 
 test('gc keeps a generation unless its recorded replacement exists', async (t) => {
-  const lab = await migrated(t)
-  const { gens } = lab.home
+  const fixture = await migrated(t)
+  const { gens } = fixture.home
   await gens.gc([await gens.fresh(draft)])
   t.ok(existsSync(gens.path('1-1')), 'an unrelated generation replaces nothing')
-  replace(lab, 'state/2-2', null)
-  await lab.home.gc([two])
+  replace(fixture, 'state/2-2', null)
+  await fixture.home.gc([two])
   t.ok(existsSync(gens.path('1-1')), 'the replacement is missing')
 })

@@ -67,81 +67,81 @@ function eventsFor(fields: DecisionFields, state: State, trustState = plain): re
 }
 
 /** Applies a decision's events and returns their tags. Throws if any is ignored. */
-function apply(world: World, fields: DecisionFields, trustState = plain): readonly string[] {
-  const events = eventsFor(fields, world.state, trustState)
-  for (const event of events) world.tell(event)
-  if (world.ignored.length > 0) throw new Error(`ignored: ${JSON.stringify(world.ignored)}`)
+function apply(sim: World, fields: DecisionFields, trustState = plain): readonly string[] {
+  const events = eventsFor(fields, sim.state, trustState)
+  for (const event of events) sim.tell(event)
+  if (sim.ignored.length > 0) throw new Error(`ignored: ${JSON.stringify(sim.ignored)}`)
   return events.map(({ tag }) => tag)
 }
 
 /** A machine on release A, with B fetched beside it and waiting for its turn. */
 function waiting(): World {
-  const world = installed(nameA)
-  world.tell({ tag: 'want', release: nameB, kind: 'code' })
-  return world
+  const sim = installed(nameA)
+  sim.tell({ tag: 'want', release: nameB, kind: 'code' })
+  return sim
 }
 
 /** A machine that went from A to B, and committed. */
 function upgraded(): World {
-  const world = installed(nameA)
-  upgrade(world, nameB)
-  world.pass(HOUR)
-  return world
+  const sim = installed(nameA)
+  upgrade(sim, nameB)
+  sim.pass(HOUR)
+  return sim
 }
 
 test('waiting, fetching the running release or undoing another emits nothing', (t) => {
-  const world = installed(nameA)
-  t.alike(eventsFor({}, world.state), [])
-  t.alike(eventsFor({ act: { tag: 'fetch', release: idA } }, world.state), [])
-  t.alike(eventsFor({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, world.state), [])
+  const sim = installed(nameA)
+  t.alike(eventsFor({}, sim.state), [])
+  t.alike(eventsFor({ act: { tag: 'fetch', release: idA } }, sim.state), [])
+  t.alike(eventsFor({ act: { tag: 'undo', release: idB, atMs: 0, why: 'halted' } }, sim.state), [])
 })
 
 test('fetch asks for the release once', (t) => {
-  const world = installed(nameA)
+  const sim = installed(nameA)
   const act: Act = { tag: 'fetch', release: idB }
-  t.alike(eventsFor({ act }, world.state), [{ tag: 'want', release: nameB, kind: 'code' }])
-  t.alike(apply(world, { act }), ['want'])
-  t.alike(apply(world, { act }), [])
+  t.alike(eventsFor({ act }, sim.state), [{ tag: 'want', release: nameB, kind: 'code' }])
+  t.alike(apply(sim, { act }), ['want'])
+  t.alike(apply(sim, { act }), [])
 })
 
 test('fetching another release supersedes the waiting one', (t) => {
-  const world = waiting()
+  const sim = waiting()
   const act: Act = { tag: 'fetch', release: idC }
-  t.alike(apply(world, { act }), ['superseded', 'want'])
-  t.is(world.state.op?.release, nameC)
+  t.alike(apply(sim, { act }), ['superseded', 'want'])
+  t.is(sim.state.op?.release, nameC)
 })
 
 test('no other release is requested during a handover', (t) => {
-  const world = installed(nameA)
-  upgrade(world, nameB)
-  t.is(world.state.op?.state, 'trial')
-  t.alike(eventsFor({ act: { tag: 'fetch', release: idC } }, world.state), [])
+  const sim = installed(nameA)
+  upgrade(sim, nameB)
+  t.is(sim.state.op?.state, 'trial')
+  t.alike(eventsFor({ act: { tag: 'fetch', release: idC } }, sim.state), [])
 })
 
 test('upgrade fetches a missing release, then starts its cutover', (t) => {
-  const world = installed(nameA)
+  const sim = installed(nameA)
   const act: Act = { tag: 'upgrade', release: idB, first: false }
-  t.alike(apply(world, { act }), ['want'])
-  t.alike(apply(world, { act }), ['go'])
-  t.alike(apply(world, { act }), [])
-  t.is(world.serving, nameB)
+  t.alike(apply(sim, { act }), ['want'])
+  t.alike(apply(sim, { act }), ['go'])
+  t.alike(apply(sim, { act }), [])
+  t.is(sim.serving, nameB)
 })
 
 test('a retry first lifts the local quarantine', (t) => {
-  const world = installed(nameA, { start: { [nameB]: 'exit' } })
-  upgrade(world, nameB)
+  const sim = installed(nameA, { start: { [nameB]: 'exit' } })
+  upgrade(sim, nameB)
   const act: Act = { tag: 'upgrade', release: idB, first: false }
-  t.alike(apply(world, { act }), ['retry', 'want'])
-  t.is(world.state.op?.state, 'waiting')
+  t.alike(apply(sim, { act }), ['retry', 'want'])
+  t.is(sim.state.op?.state, 'waiting')
 })
 
 test('a halt drops a waiting release and is recorded even if never fetched (S78)', (t) => {
-  const world = waiting()
+  const sim = waiting()
   const halted = [idB]
-  t.alike(eventsFor({ halted }, world.state), [{ tag: 'halted', release: nameB, why: 'halted' }])
-  apply(world, { halted })
-  t.is(world.state.op, null)
-  t.alike(apply(world, { halted }), [], 'recorded once')
+  t.alike(eventsFor({ halted }, sim.state), [{ tag: 'halted', release: nameB, why: 'halted' }])
+  apply(sim, { halted })
+  t.is(sim.state.op, null)
+  t.alike(apply(sim, { halted }), [], 'recorded once')
   const other = installed(nameA)
   t.alike(apply(other, { halted: [idB, idC] }), ['halted', 'halted'])
   t.alike(apply(other, { halted: [idB, idC] }), [])
@@ -154,27 +154,27 @@ test('an abort is distinguished from a halt', (t) => {
 })
 
 test('a halted running release gets one undo', (t) => {
-  const world = upgraded()
-  const atMs = world.nowMs + MINUTE
+  const sim = upgraded()
+  const atMs = sim.nowMs + MINUTE
   const fields: DecisionFields = {
     halted: [idB],
     act: { tag: 'undo', release: idB, atMs, why: 'halted' }
   }
-  t.alike(apply(world, fields), ['undo'])
-  t.alike(apply(world, fields), [])
-  world.pass(2 * MINUTE)
-  t.is(world.serving, nameA)
-  t.alike(apply(world, { halted: [idB] }), [])
+  t.alike(apply(sim, fields), ['undo'])
+  t.alike(apply(sim, fields), [])
+  sim.pass(2 * MINUTE)
+  t.is(sim.serving, nameA)
+  t.alike(apply(sim, { halted: [idB] }), [])
 })
 
 test('a stuck release gets no undo', (t) => {
-  const world = new World()
-  upgrade(world, nameA)
-  world.tell({ tag: 'unhealthy', slot: 'a' })
-  t.is(world.state.op?.state, 'stuck')
-  const atMs = world.nowMs
+  const sim = new World()
+  upgrade(sim, nameA)
+  sim.tell({ tag: 'unhealthy', slot: 'a' })
+  t.is(sim.state.op?.state, 'stuck')
+  const atMs = sim.nowMs
   const act: Act = { tag: 'undo', release: idA, atMs, why: 'aborted' }
-  t.alike(eventsFor({ halted: [idA], act }, world.state), [])
+  t.alike(eventsFor({ halted: [idA], act }, sim.state), [])
 })
 
 test('lifting a halt ends its quarantine and cancels a pending rollback', (t) => {
@@ -192,17 +192,17 @@ test('lifting a halt ends its quarantine and cancels a pending rollback', (t) =>
 })
 
 test('the fleet does not lift a local quarantine (S78)', (t) => {
-  const world = installed(nameA, { start: { [nameB]: 'exit' } })
-  upgrade(world, nameB)
-  t.alike(apply(world, {}), [])
-  t.is(world.state.quarantine[0]?.active, true)
+  const sim = installed(nameA, { start: { [nameB]: 'exit' } })
+  upgrade(sim, nameB)
+  t.alike(apply(sim, {}), [])
+  t.is(sim.state.quarantine[0]?.active, true)
 })
 
 test('completion applies to a running release and to one that failed once', (t) => {
-  const world = upgraded()
-  t.alike(apply(world, { completed: [idB] }), ['completed'])
-  t.is(world.state.lastGood, nameB)
-  t.alike(apply(world, { completed: [idB] }), [])
+  const sim = upgraded()
+  t.alike(apply(sim, { completed: [idB] }), ['completed'])
+  t.is(sim.state.lastGood, nameB)
+  t.alike(apply(sim, { completed: [idB] }), [])
   const failed = installed(nameA, { start: { [nameB]: 'exit' } })
   upgrade(failed, nameB)
   t.alike(apply(failed, { completed: [idB] }), ['completed'])
@@ -212,19 +212,19 @@ test('completion applies to a running release and to one that failed once', (t) 
 })
 
 test('completion does not reverse an operator rollback', (t) => {
-  const world = upgraded()
-  world.tell({ tag: 'rollback' })
-  t.is(world.serving, nameA)
-  t.alike(eventsFor({ completed: [idB] }, world.state), [])
+  const sim = upgraded()
+  sim.tell({ tag: 'rollback' })
+  t.is(sim.serving, nameA)
+  t.alike(eventsFor({ completed: [idB] }, sim.state), [])
 })
 
 test('a superseded release is dropped if waiting, or keeps its predecessor if running', (t) => {
   const fix = release(5, { supersedes: idB })
   t.alike(apply(waiting(), {}, trustStateOf(fix)), ['superseded'])
-  const world = upgraded()
-  t.alike(apply(world, {}, trustStateOf(fix)), ['superseded'])
-  t.ok(world.state.gcAt !== null, 'the predecessor stays a day')
-  t.alike(apply(world, {}, trustStateOf(fix)), [])
+  const sim = upgraded()
+  t.alike(apply(sim, {}, trustStateOf(fix)), ['superseded'])
+  t.ok(sim.state.gcAt !== null, 'the predecessor stays a day')
+  t.alike(apply(sim, {}, trustStateOf(fix)), [])
 })
 
 test('a release is superseded once, and only by newer ones', (t) => {
@@ -236,11 +236,11 @@ test('a release is superseded once, and only by newer ones', (t) => {
 
 test('a floor bars rollback below it, once (S102)', (t) => {
   const trustState = trustStateOf(release(5, { floor: { tag: 'release', id: idB } }))
-  const world = upgraded()
-  t.alike(eventsFor({}, world.state, trustState), [{ tag: 'floor', barred: [nameA], dead: [] }])
-  apply(world, {}, trustState)
-  t.alike(apply(world, {}, trustState), [])
-  t.alike(apply(world, {}), ['floor'], 'lifting the floor is applied too')
+  const sim = upgraded()
+  t.alike(eventsFor({}, sim.state, trustState), [{ tag: 'floor', barred: [nameA], dead: [] }])
+  apply(sim, {}, trustState)
+  t.alike(apply(sim, {}, trustState), [])
+  t.alike(apply(sim, {}), ['floor'], 'lifting the floor is applied too')
 })
 
 test('a damaged journal suppresses upgrade, halt and completion events', (t) => {
@@ -256,31 +256,31 @@ const machines: Readonly<Record<string, () => State>> = {
   waiting: () => waiting().state,
   held: () => ({ ...waiting().state, held: true }),
   cutover: () => {
-    const world = waiting()
-    const gone = step(world.state, { tag: 'go', release: nameB }, world.nowMs)
-    return step(gone.state, { tag: 'confirmed', op: gone.state.op!.op }, world.nowMs).state
+    const sim = waiting()
+    const gone = step(sim.state, { tag: 'go', release: nameB }, sim.nowMs)
+    return step(gone.state, { tag: 'confirmed', op: gone.state.op!.op }, sim.nowMs).state
   },
   flipping: () => {
     const begun = machines['cutover']!()
     return step(begun, { tag: 'healthy', slot: 'b' }, testNowMs).state
   },
   trial: () => {
-    const world = installed(nameA)
-    upgrade(world, nameB)
-    return world.state
+    const sim = installed(nameA)
+    upgrade(sim, nameB)
+    return sim.state
   },
   back: () => step(machines['trial']!(), { tag: 'unhealthy', slot: 'b' }, testNowMs).state,
   stuck: () => {
-    const world = new World()
-    upgrade(world, nameA)
-    world.tell({ tag: 'unhealthy', slot: 'a' })
-    return world.state
+    const sim = new World()
+    upgrade(sim, nameA)
+    sim.tell({ tag: 'unhealthy', slot: 'a' })
+    return sim.state
   },
   upgraded: () => upgraded().state,
   failed: () => {
-    const world = installed(nameA, { start: { [nameB]: 'exit' } })
-    upgrade(world, nameB)
-    return world.state
+    const sim = installed(nameA, { start: { [nameB]: 'exit' } })
+    upgrade(sim, nameB)
+    return sim.state
   },
   damaged: () => ({ ...upgraded().state, fault: 'JOURNAL_NEWER' as const })
 }
