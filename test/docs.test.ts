@@ -1,47 +1,48 @@
+/** Checks cross-references between the documentation, the source and the tests. */
 import { existsSync, readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { sourceFiles } from './tools/sources.ts'
 import { attacksPage, rowsOf, shownBy } from './tools/scenarios.ts'
 
-/** Scenarios there are; fewer rows mean that the page was not read. */
+/** Expected number of rows in the attack table. */
 const scenarios = 115
 
-// When this fails after a change of tests: node dist/test/tools/attacks.js
-test('the page of attacks names the test files that show each scenario, and no other', (t) => {
+// To regenerate the table: node dist/test/tools/attacks.js
+test('the attack table lists exactly the test files that cover each scenario', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
   const tests = shownBy()
   t.is(page.size, scenarios, 'every scenario has a row')
   for (const [number, files] of page) {
     t.alike(files.toSorted(), tests.get(number) ?? [], `S${number}`)
   }
-  const strange = [...tests.keys()].filter((number) => !page.has(number))
-  t.alike(strange, [], 'no test shows a scenario without a row')
-  t.comment(`checked ${page.size} scenarios, ${tests.size} of them shown by tests`)
+  const unlisted = [...tests.keys()].filter((number) => !page.has(number))
+  t.alike(unlisted, [], 'every tested scenario has a row')
+  t.comment(`checked ${page.size} scenarios, ${tests.size} covered by tests`)
 })
 
-/** Whether a scenario, a page, or a numbered section of a page is there. */
-function isThere(match: RegExpMatchArray, page: ReadonlyMap<number, readonly string[]>): boolean {
+/** Whether the cited scenario, page or numbered section exists. */
+function citationExists(match: RegExpMatchArray, page: ReadonlyMap<number, readonly string[]>): boolean {
   const [, scenario, path = '', section] = match
   if (scenario !== undefined) return page.has(Number(scenario))
   if (!existsSync(path)) return false
   return section === undefined || readFileSync(path, 'utf8').includes(`\n## ${section}. `)
 }
 
-test('what a comment of the code cites is there', (t) => {
+test('scenarios and pages cited in the source exist', (t) => {
   const page = rowsOf(readFileSync(attacksPage, 'utf8'))
   const citation = /\bS(\d+)\b|\b(docs\/[\w.-]+\.md)\b(?:,? (?:§ ?)?(\d+))?/g
   let cited = 0
   for (const path of sourceFiles('lib')) {
     for (const match of readFileSync(path, 'utf8').matchAll(citation)) {
       cited += 1
-      if (!isThere(match, page)) t.fail(`${path} cites ${match[0]}`)
+      if (!citationExists(match, page)) t.fail(`${path} cites ${match[0]}`)
     }
   }
   t.comment(`checked ${cited} citations`)
   t.ok(cited >= 20, `${cited} citations, at least 20`)
 })
 
-test('the reading order of the sources names files that are there', (t) => {
+test('files listed in lib/README.md exist', (t) => {
   let names = 0
   for (const row of readFileSync('lib/README.md', 'utf8').matchAll(/^\| (`[^|]+?) *\|/gm)) {
     let folder = ''
@@ -56,7 +57,7 @@ test('the reading order of the sources names files that are there', (t) => {
   t.ok(names >= 40, `${names} names, at least 40`)
 })
 
-test('a link between the pages leads somewhere', (t) => {
+test('relative links in the documentation resolve', (t) => {
   const pages = ['README.md', 'SECURITY.md', 'lib/README.md', 'CHANGELOG.md']
   for (const name of readdirSync('docs')) pages.push(`docs/${name}`)
   let links = 0

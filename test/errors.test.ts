@@ -1,22 +1,23 @@
+/** Checks that every error code is raised, tested and documented. */
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { EXIT } from '../lib/base/codes.ts'
 import { readCode, stripComments } from './tools/sources.ts'
 
 const codes: readonly string[] = Object.keys(EXIT)
-/** Below this the guard read the wrong list. */
-const codesLeast = 30
+/** Sanity check that the right list was read. */
+const minCodes = 30
 
 const literal = /['"`](?:[a-z]+ )?([A-Z][A-Z_]+)['"`]/g
 
 /**
- * Codes that stand as a literal in some TypeScript file below `top`, `except` left out; a verdict's
- * tag may stand before it, as in `'refused BAD_KEY'`.
+ * Codes in string literals of the TypeScript files under `root`, excluding the file `except`. A tag
+ * may precede the code, as in `'refused BAD_KEY'`.
  */
-function codesIn(top: string, except: string): ReadonlySet<string> {
+function codesIn(root: string, except: string): ReadonlySet<string> {
   const found = new Set<string>()
-  for (const name of readdirSync(top, { recursive: true, encoding: 'utf8' })) {
-    const path = `${top}/${name}`
+  for (const name of readdirSync(root, { recursive: true, encoding: 'utf8' })) {
+    const path = `${root}/${name}`
     if (!path.endsWith('.ts') || path === except) continue
     const code = readCode(path)
     for (const match of code.matchAll(literal)) found.add(match[1] ?? '')
@@ -24,7 +25,7 @@ function codesIn(top: string, except: string): ReadonlySet<string> {
   return found
 }
 
-/** Rows of the table of codes: code and exit number. */
+/** Parses the documented table into [error code, exit code] pairs. */
 function codeRows(readme: string): readonly (readonly [string, number])[] {
   const rows = readme.matchAll(/^\| `([A-Z_]+)` *\| (\d+) *\| \S.*\|$/gm)
   return [...rows].map((row) => [row[1] ?? '', Number(row[2])] as const)
@@ -32,31 +33,31 @@ function codeRows(readme: string): readonly (readonly [string, number])[] {
 
 test('every code is raised somewhere', (t) => {
   const raised = codesIn('lib', 'lib/base/codes.ts')
-  const never = codes.filter((code) => !raised.has(code))
-  t.comment(`checked ${codes.length} codes; never raised: ${never.join(' ') || 'none'}`)
-  t.alike(never, [])
-  t.ok(codes.length >= codesLeast, `${codes.length} codes, at least ${codesLeast}`)
+  const missing = codes.filter((code) => !raised.has(code))
+  t.comment(`checked ${codes.length} codes; never raised: ${missing.join(' ') || 'none'}`)
+  t.alike(missing, [])
+  t.ok(codes.length >= minCodes, `${codes.length} codes, at least ${minCodes}`)
 })
 
-test('every code is met in a test', (t) => {
-  const met = codesIn('test', 'test/errors.test.ts')
-  const never = codes.filter((code) => !met.has(code))
-  t.comment(`checked ${codes.length} codes; in no test: ${never.join(' ') || 'none'}`)
-  t.alike(never, [])
+test('every code appears in a test', (t) => {
+  const tested = codesIn('test', 'test/errors.test.ts')
+  const missing = codes.filter((code) => !tested.has(code))
+  t.comment(`checked ${codes.length} codes; in no test: ${missing.join(' ') || 'none'}`)
+  t.alike(missing, [])
 })
 
-test('the page of troubles explains exactly these codes, with their exit numbers', (t) => {
+test('the troubleshooting page lists exactly these codes and their exit codes', (t) => {
   const rows = codeRows(readFileSync('docs/trouble.md', 'utf8'))
   const documented = new Map(rows)
   t.is(documented.size, rows.length, 'no code has two rows')
   t.alike([...documented.keys()].toSorted(), codes.toSorted(), 'the same codes')
   const wrong = Object.entries(EXIT).filter(([code, exit]) => documented.get(code) !== exit)
-  t.alike(wrong, [], 'the same exit numbers')
+  t.alike(wrong, [], 'the same exit codes')
   t.comment(`checked ${rows.length} rows of the page`)
-  t.ok(rows.length >= codesLeast, 'the table was found')
+  t.ok(rows.length >= minCodes, 'the table was found')
 })
 
-test('the guard sees a code in code, and not one in a comment', (t) => {
+test('the scan ignores comments and malformed rows', (t) => {
   const code = stripComments("throw new OtaError('HELD', 'x') // 'STALE'")
   t.ok(code.includes("'HELD'"))
   t.absent(code.includes('STALE'))

@@ -1,11 +1,12 @@
+/** Checks that CLI commands load only the modules they need. */
 import { spawnSync } from 'node:child_process'
 import { mkdtempSync, readdirSync, readFileSync, rmSync } from 'node:fs'
 import { tmpdir } from 'node:os'
 import { join } from 'node:path'
 import test from 'brittle'
 
-/** What a call may load of ours: this many modules, and none of these rooms. */
-interface Bound {
+/** The maximum number of modules a command may load, and folders it must not load from. */
+interface LoadBudget {
   readonly call: string
   readonly most: number
   readonly without?: readonly string[]
@@ -17,15 +18,15 @@ const network = [...online, 'crowd', 'sim']
 const daemon = [...network, 'artifact', 'authority']
 const someNetwork = 'y'.repeat(51) + 'o'
 
-// Each call ends at once, for want of a daemon, a network or a file: its work is loaded by then.
-const bounds: readonly Bound[] = [
+// Each command loads its code, then exits for lack of a daemon, network or file.
+const budgets: readonly LoadBudget[] = [
   { call: 'ota-node --version', most: 60 },
   { call: 'ota-node help', most: 60 },
   { call: 'ota-node frobnicate', most: 60 },
   { call: 'ota-node status', most: 100, without: network },
   { call: 'ota-node hold', most: 100, without: network },
   { call: 'ota-node why', most: 100, without: online },
-  // The launcher outlives its daemons; this one ends with its daemon, which finds no invite.
+  // The launcher is long-lived; here it exits because its daemon finds no invite.
   { call: `ota-node run --network ${someNetwork} --invite none`, most: 120, without: daemon },
   { call: 'ota-publish --version', most: 60 },
   { call: 'ota-publish help', most: 60 },
@@ -35,31 +36,31 @@ const bounds: readonly Bound[] = [
   { call: 'ota-publish sign r1.req', most: 220, without: network }
 ]
 
-/** Modules of ours that the process of a call loads, as V8 says. */
+/** The library modules a command loads, according to V8 coverage. */
 function loadedBy(call: string, folder: string): readonly string[] {
-  const [program = '', ...words] = call.split(' ')
-  const seen = mkdtempSync(join(folder, 'seen-'))
-  const env = { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: seen }
-  const args = [`dist/bin/${program}.js`, ...words, '--home', join(folder, 'home')]
+  const [program = '', ...argv] = call.split(' ')
+  const coverageDir = mkdtempSync(join(folder, 'seen-'))
+  const env = { ...process.env, NODE_OPTIONS: '', NODE_V8_COVERAGE: coverageDir }
+  const args = [`dist/bin/${program}.js`, ...argv, '--home', join(folder, 'home')]
   const { pid } = spawnSync(process.execPath, args, { env })
-  const own = readdirSync(seen).filter((name) => name.startsWith(`coverage-${pid}-`))
-  return own.flatMap((name) => {
-    // Written by V8: one entry a script.
-    const { result } = JSON.parse(readFileSync(join(seen, name), 'utf8')) as {
+  const reports = readdirSync(coverageDir).filter((name) => name.startsWith(`coverage-${pid}-`))
+  return reports.flatMap((name) => {
+    // V8 writes one entry per script.
+    const { result } = JSON.parse(readFileSync(join(coverageDir, name), 'utf8')) as {
       readonly result: readonly { readonly url: string }[]
     }
     return result.flatMap(({ url }) => /\/dist\/lib\/(.*)/.exec(url)?.[1] ?? [])
   })
 }
 
-test('a command loads what it needs', { timeout: 150_000 }, (t) => {
+test('a command loads only what it needs', { timeout: 150_000 }, (t) => {
   const folder = mkdtempSync(join(tmpdir(), 'upswell-loading-'))
   t.teardown(() => rmSync(folder, { recursive: true }))
-  for (const { call, most, without = [] } of bounds) {
+  for (const { call, most: max, without = [] } of budgets) {
     const files = loadedBy(call, folder)
     t.comment(`${call}: ${files.length} modules`)
-    t.ok(files.length > 10 && files.length <= most, `${call}: at most ${most} (npm run build)`)
-    const strange = files.filter((file) => without.some((room) => file.startsWith(`${room}/`)))
-    t.alike(strange, [], `${call}: nothing of ${without.join(', ')}`)
+    t.ok(files.length > 10 && files.length <= max, `${call}: at most ${max} (npm run build)`)
+    const forbidden = files.filter((file) => without.some((dir) => file.startsWith(`${dir}/`)))
+    t.alike(forbidden, [], `${call}: nothing of ${without.join(', ')}`)
   }
 })

@@ -1,3 +1,4 @@
+/** Tests the test runner: result counting, file selection and source maps. */
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'

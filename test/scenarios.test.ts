@@ -1,3 +1,4 @@
+/** Tests scenario coverage and its summary line. */
 import test from 'brittle'
 import { namedTests, ofTrust, ranges, scenarioLine } from './tools/scenarios.ts'
 

@@ -1,5 +1,5 @@
-// What one key says alone, before any process or network: limits, numbers, and what stands against
-// a release. Disk in memory, clock driven by hand.
+// Tests brakes, attestations, beacons and control drafts with an in-memory disk and a simulated
+// clock.
 import test from 'brittle'
 import { alloc, equal, toText } from '../../lib/base/bytes.ts'
 import { DAY, HOUR, MINUTE } from '../../lib/base/units.ts'
@@ -36,16 +36,16 @@ import { codeOf, deskIn, keyed } from './desks.ts'
 const at = (nowMs: number) => ({ key: keyed(1), nowMs })
 const beaconRole = { beacon: { members: [5] }, build: { members: [6, 7], threshold: 1 } }
 
-function world() {
+function setUp() {
   const network = foundNetwork({ roles: beaconRole })
   const r1 = signRelease(network.id, makeRelease(network.id))
   const r2 = signRelease(network.id, makeRelease(network.id, { seq: 2 }))
   const believed = believing(network, r1, r2)
-  const [first, second] = [r1, r2].map((one) => heldRelease(believed, idOfStatement(one)))
+  const [first, second] = [r1, r2].map((statement) => heldRelease(believed, idOfStatement(statement)))
   return { network, believed, first: first!, second: second! }
 }
 
-test('a brake says its kind before a colon; too much or nothing is refused', async (t) => {
+test('brake reasons are parsed, and invalid reasons and durations are rejected', async (t) => {
   t.alike(parseReason('security: keys leak'), { reason: 'security', note: 'keys leak' })
   t.alike(parseReason('data-loss:x'), { reason: 'data-loss', note: 'x' })
   t.alike(parseReason('it is slow: very'), { reason: 'other', note: 'it is slow: very' })
@@ -58,23 +58,23 @@ test('a brake says its kind before a colon; too much or nothing is refused', asy
   for (const forMs of [MINUTE, DAY]) t.is(await codeOf(() => checkBrakeTime(forMs)), null)
 })
 
-test('one live brake per key and release, three per epoch, over restarts (S104)', async (t) => {
-  const { believed, first, second } = world()
+test('a key gets one live brake per release and three per epoch, across restarts (S104)', async (t) => {
+  const { believed, first, second } = setUp()
   const disk = new MemoryDisk()
-  const desk = deskIn(disk)
+  const context = deskIn(disk)
   const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
-  const said = [await signBrake(desk, believed, { release: first, wish }, at(testNowMs))]
-  t.ok(verifyEvidence(said[0]!))
-  const again = () => signBrake(desk, believed, { release: first, wish }, at(testNowMs + MINUTE))
-  t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first lives')
-  said.push(await signBrake(desk, believed, { release: second, wish }, at(testNowMs + MINUTE)))
+  const signed = [await signBrake(context, believed, { release: first, wish }, at(testNowMs))]
+  t.ok(verifyEvidence(signed[0]!))
+  const again = () => signBrake(context, believed, { release: first, wish }, at(testNowMs + MINUTE))
+  t.is(await codeOf(again), 'CONTROL_OUT_OF_BOUNDS', 'while the first is live')
+  signed.push(await signBrake(context, believed, { release: second, wish }, at(testNowMs + MINUTE)))
   const restarted = deskIn(disk.fork())
   const later = at(testNowMs + 2 * HOUR)
-  said.push(await signBrake(restarted, believed, { release: first, wish }, later))
+  signed.push(await signBrake(restarted, believed, { release: first, wish }, later))
   t.alike(
-    said.map(({ seq }) => seq),
+    signed.map(({ seq }) => seq),
     [1, 2, 3],
-    'numbers rise'
+    'sequence numbers increase'
   )
   const fourth = at(testNowMs + 9 * HOUR)
   const more = () => signBrake(restarted, believed, { release: second, wish }, fourth)
@@ -84,35 +84,35 @@ test('one live brake per key and release, three per epoch, over restarts (S104)'
   t.is((await signBrake(restarted, believed, { release: second, wish }, other)).seq, 1)
 
   const pool = new Pool(believed)
-  t.is(pool.offer(said[0]!.wire, testNowMs).answer, 'accepted', 'nodes take what is signed here')
+  t.is(pool.offer(signed[0]!.wire, testNowMs).answer, 'accepted', 'nodes accept the brake')
   t.is(pool.brakes(hexOf(first.id), testNowMs).live[0]?.note, 'wait')
-  t.alike(pool.brakes(hexOf(first.id), testNowMs + HOUR).live, [], 'it ends by itself')
+  t.alike(pool.brakes(hexOf(first.id), testNowMs + HOUR).live, [], 'it expires')
 })
 
-test('what is about to be said is on disk before it is signed', async (t) => {
-  const { believed, first } = world()
+test('a brake is journaled before it is signed', async (t) => {
+  const { believed, first } = setUp()
   const disk = new MemoryDisk()
-  const desk = deskIn(disk)
+  const context = deskIn(disk)
   const wish = { reason: 'other', note: 'wait', forMs: HOUR } as const
-  let noted = false
+  let journaled = false
   const key = {
     ...keyed(1),
     sign: async (bytes: Uint8Array) => {
-      noted = disk.journal.some((line) => line === 'append /home/keys/p1.acts')
+      journaled = disk.journal.some((line) => line === 'append /home/keys/p1.acts')
       return sign(bytes, person(1))
     }
   }
-  await signBrake(desk, believed, { release: first, wish }, { key, nowMs: testNowMs })
-  t.ok(noted)
+  await signBrake(context, believed, { release: first, wish }, { key, nowMs: testNowMs })
+  t.ok(journaled)
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x72]))
-  t.is((await readActed(desk, 'p1')).length, 1, 'a torn end was never followed by a signature')
+  t.is((await readActed(context, 'p1')).length, 1, 'a truncated last line is ignored')
   await disk.append('/home/keys/p1.acts', new Uint8Array([0x62, 0x0a]))
-  t.is(await codeOf(() => readActed(desk, 'p1')), 'JOURNAL_DAMAGED')
+  t.is(await codeOf(() => readActed(context, 'p1')), 'JOURNAL_DAMAGED')
 })
 
-test('a builder attests the released tree, and says another only to dispute it', async (t) => {
-  const { believed, first, network } = world()
-  const desk = deskIn(new MemoryDisk())
+test('a builder attests a matching tree, and a different one only as a dispute', async (t) => {
+  const { believed, first, network } = setUp()
+  const context = deskIn(new MemoryDisk())
   const artifact = makeArtifact()
   const equals = { index: 0, artifact, treeDigest: artifact.treeDigest, isEqual: true }
   const other = { ...equals, treeDigest: idOf(77), isEqual: false }
@@ -121,52 +121,52 @@ test('a builder attests the released tree, and says another only to dispute it',
   t.is(await codeOf(() => refuseUntrue(other, { folder: 'x', dispute: false })), 'BUILD_MISMATCH')
   t.is(await codeOf(() => refuseUntrue(equals, { folder: 'x', dispute: true })), 'USAGE')
   const windows = { folder: '/b', platform: 'win32-x64', here: 'linux-x64' }
-  t.is(await codeOf(() => compareBuild(desk, first, windows)), 'USAGE', 'nothing for it there')
+  t.is(await codeOf(() => compareBuild(context, first, windows)), 'USAGE', 'no such artifact')
 
-  const who = { key: keyed(6), nowMs: testNowMs }
-  const yes = await signAttest(desk, network.id, { release: first, compared: equals }, who)
-  const no = await signAttest(desk, network.id, { release: first, compared: other }, who)
-  t.alike([yes.seq, no.seq], [1, 2], 'a later word has a higher number')
+  const signer = { key: keyed(6), nowMs: testNowMs }
+  const yes = await signAttest(context, network.id, { release: first, compared: equals }, signer)
+  const no = await signAttest(context, network.id, { release: first, compared: other }, signer)
+  t.alike([yes.seq, no.seq], [1, 2], 'sequence numbers increase')
   const pool = new Pool(believed)
   t.is(pool.offer(yes.wire, testNowMs).answer, 'accepted')
   const hex = hexOf(first.id)
   t.alike(pool.attestations(hex, 0, testNowMs).organisations, ['org-6'])
   const stranger = { key: keyed(9), nowMs: testNowMs }
-  const alien = await signAttest(desk, network.id, { release: first, compared: equals }, stranger)
-  t.is(pool.offer(alien.wire, testNowMs).answer, 'ignored', 'a key the trust does not name (S56)')
+  const untrusted = await signAttest(context, network.id, { release: first, compared: equals }, stranger)
+  t.is(pool.offer(untrusted.wire, testNowMs).answer, 'ignored', 'a key the trust does not name (S56)')
 })
 
-test('a beacon speaks every ten minutes, a tenth more or less, until it is stopped', async (t) => {
-  const { believed, network } = world()
+test('a beacon publishes every ten minutes with 10% jitter until stopped', async (t) => {
+  const { believed, network } = setUp()
   const clock = new SimClock(testNowMs)
   const disk = new MemoryDisk()
   const draws = [0, 1, 0.5]
-  const desk = {
+  const context = {
     ...deskIn(disk, clock),
     dice: { next: () => draws.shift() ?? 0.5, fill: <T>(bytes: T) => bytes }
   }
-  const said: { readonly evidence: Evidence; readonly atMs: number }[] = []
+  const signed: { readonly evidence: Evidence; readonly atMs: number }[] = []
   const stop = new AbortController()
   const pool = new Pool(believed)
   const running = runBeacon(
-    desk,
+    context,
     {
       believed: () => believed,
       kept: () => pool.kept(),
       say: async ({ wire }) => pool.offer(wire, clock.wallMs()),
-      told: (evidence) => said.push({ evidence, atMs: clock.wallMs() })
+      told: (evidence) => signed.push({ evidence, atMs: clock.wallMs() })
     },
     { key: keyed(5), everyMs: 10 * MINUTE, signal: stop.signal }
   )
-  await passing(clock, testNowMs + 35 * MINUTE)
+  await advanceTo(clock, testNowMs + 35 * MINUTE)
   stop.abort('SIGINT')
   await running
   t.alike(
-    said.map(({ atMs }) => (atMs - testNowMs) / MINUTE),
+    signed.map(({ atMs }) => (atMs - testNowMs) / MINUTE),
     [0, 9, 20, 30]
   )
   t.alike(
-    said.map(({ evidence }) => evidence.seq),
+    signed.map(({ evidence }) => evidence.seq),
     [1, 2, 3, 4]
   )
   t.is(pool.freshness(clock.wallMs()).state, 'fresh')
@@ -176,45 +176,45 @@ test('a beacon speaks every ten minutes, a tenth more or less, until it is stopp
       .split(' ')[1],
     '4'
   )
-  const last = said.at(-1)!.evidence
+  const last = signed.at(-1)!.evidence
   t.ok(last.body.tag === 'beacon' && equal(last.body.beacon.trustId, network.id))
   t.is(last.ttlS, DAY / 1_000)
 })
 
-test('numbers of a beacon are durable first, and pass what peers remember (S38)', async (t) => {
-  const { believed } = world()
+test('beacon numbers are persisted before signing and exceed those peers hold (S38)', async (t) => {
+  const { believed } = setUp()
   const disk = new MemoryDisk()
-  const desk = deskIn(disk)
-  const who = { key: keyed(5), nowMs: testNowMs }
-  const first = await signBeacon(desk, believed, 0, who)
+  const context = deskIn(disk)
+  const signer = { key: keyed(5), nowMs: testNowMs }
+  const first = await signBeacon(context, believed, 0, signer)
   const restarted = deskIn(disk.fork())
-  t.is((await signBeacon(restarted, believed, 0, who)).seq, first.seq + 1)
+  t.is((await signBeacon(restarted, believed, 0, signer)).seq, first.seq + 1)
   const moved = deskIn(new MemoryDisk())
-  const heard = highestSeq([first], who.key.key)
-  t.is((await signBeacon(moved, believed, heard + 40, who)).seq, 42, 'carried to a new machine')
-  t.is(highestSeq([first], keyOf(1)), 0, 'numbers of others are theirs')
+  const peerSeq = highestSeq([first], signer.key.key)
+  t.is((await signBeacon(moved, believed, peerSeq + 40, signer)).seq, 42, 'on a new machine')
+  t.is(highestSeq([first], keyOf(1)), 0, 'other keys are ignored')
   disk.beforeWrite = () => {
     throw new Error('the plug is pulled')
   }
-  let spoke = false
-  const key = { ...who.key, sign: async () => ((spoke = true), alloc(64)) }
-  await t.exception(async () => await signBeacon(desk, believed, 0, { ...who, key }))
-  t.absent(spoke, 'nothing is signed under a number that is not kept')
+  let didSign = false
+  const key = { ...signer.key, sign: async () => ((didSign = true), alloc(64)) }
+  await t.exception(async () => await signBeacon(context, believed, 0, { ...signer, key }))
+  t.absent(didSign, 'nothing is signed if the write fails')
 })
 
-test('a key that the newest trust does not list as a beacon falls silent (S48)', async (t) => {
-  const { believed } = world()
+test('a beacon stops if the latest trust does not list its key (S48)', async (t) => {
+  const { believed } = setUp()
   t.is(await codeOf(() => demandRole(believed, keyed(5))), null)
   t.is(await codeOf(() => demandRole(believed, keyed(1))), 'BAD_KEY')
   const without = believing(foundNetwork())
   const stop = new AbortController()
-  const ports = { believed: () => without, kept: () => [], say: same, told: same }
+  const ports = { believed: () => without, kept: () => [], say: identity, told: identity }
   const options = { key: keyed(5), everyMs: MINUTE, signal: stop.signal }
   t.is(await codeOf(() => runBeacon(deskIn(new MemoryDisk()), ports, options)), 'BAD_KEY')
 })
 
-test('a resume lists what a quorum refused beside what single keys said', async (t) => {
-  const { network, believed, first } = world()
+test('a resume lifts both quorum pauses and single-key brakes', async (t) => {
+  const { network, believed, first } = setUp()
   const pause = signControl(network.id, makeControl(network.id, first.id, { reason: 'looking' }))
   const paused = believing(
     network,
@@ -245,8 +245,8 @@ test('a resume lists what a quorum refused beside what single keys said', async 
   const lifts = known.map(({ id }) => id)
   const draft = draftControl(paused, first, { ...options, lifts })
   t.ok(draft.body.tag === 'control' && draft.body.control.resume === 1)
-  const strange = () => draftControl(paused, first, { ...options, lifts: [idOf(5)] })
-  t.is(await codeOf(strange), 'USAGE', 'what is not in force cannot be lifted')
+  const liftUnknown = () => draftControl(paused, first, { ...options, lifts: [idOf(5)] })
+  t.is(await codeOf(liftUnknown), 'USAGE', 'an unknown id cannot be lifted')
   const done = signControl(
     network.id,
     makeControl(network.id, first.id, {
@@ -264,7 +264,7 @@ test('a resume lists what a quorum refused beside what single keys said', async 
   t.alike(pool.brakes(hexOf(first.id), testNowMs).live, [], 'the brake ends with the resume')
   t.alike(inForce(resumed, first.id, { brakes: [], disputes: [] }), [])
   const next = draftControl(resumed, first, { ...options, inForce: [], lifts: [] })
-  t.ok(next.body.tag === 'control' && next.body.control.resume === 2, 'the number only rises (S65)')
+  t.ok(next.body.tag === 'control' && next.body.control.resume === 2, 'the number increases (S65)')
 })
 
 test('a widen stays within the signed plan (S66)', async (t) => {
@@ -275,9 +275,9 @@ test('a widen stays within the signed plan (S66)', async (t) => {
   const staged = { ...policy, plan: { ...policy.plan, small: false, members: 0, stages } }
   const small = { ...policy, plan: { ...policy.plan, small: true, members: 9, stages: [stage] } }
   const drafted = (plan: typeof policy, to: number) => {
-    const one = signRelease(network.id, makeRelease(network.id, { policy: plan }))
-    const believed = believing(network, one)
-    return draftControl(believed, heldRelease(believed, idOfStatement(one)), {
+    const statement = signRelease(network.id, makeRelease(network.id, { policy: plan }))
+    const believed = believing(network, statement)
+    return draftControl(believed, heldRelease(believed, idOfStatement(statement)), {
       action: 'widen',
       reason: '',
       floor: { tag: 'none' },
@@ -295,13 +295,13 @@ test('a widen stays within the signed plan (S66)', async (t) => {
   for (const to of [0, 1, 4, 64]) {
     t.is(await codeOf(() => drafted(staged, to)), 'CONTROL_OUT_OF_BOUNDS', `stage ${to}`)
   }
-  t.is(await codeOf(() => drafted(small, 2)), 'CONTROL_OUT_OF_BOUNDS', 'small goes node by node')
+  t.is(await codeOf(() => drafted(small, 2)), 'CONTROL_OUT_OF_BOUNDS', 'a small plan cannot be widened')
 })
 
 const settle = () => new Promise<void>((resolve) => setImmediate(resolve))
 
-/** Lets timers and promises run up to a moment of the clock. */
-async function passing(clock: SimClock, untilMs: number): Promise<void> {
+/** Advances the clock to `untilMs`, running timers and promises. */
+async function advanceTo(clock: SimClock, untilMs: number): Promise<void> {
   await settle()
   while (clock.step(untilMs)) await settle()
 }
@@ -314,6 +314,6 @@ function isNotFirst({ network }: { readonly network: Uint8Array }): boolean {
   return network.some((byte) => byte !== 0)
 }
 
-async function same<T>(value: T): Promise<T> {
+async function identity<T>(value: T): Promise<T> {
   return value
 }

@@ -1,5 +1,4 @@
-// A publisher writes a file; nodes that reach nobody take it in, install from it, write files of
-// their own. Everything between them is a file.
+// Tests offline distribution: exporting, importing and verifying bundles and mirrors.
 import test from 'brittle'
 import { appendFileSync, readdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -13,32 +12,32 @@ import { repoRoot } from '../tools/paths.ts'
 
 stretchLess()
 
-test('a node that reaches nobody installs from a file', { timeout: 400_000 }, async (t) => {
+test('an offline node installs from a bundle', { timeout: 400_000 }, async (t) => {
   const world = await World.found(await t.tmp())
   const release = await world.release('1.0.0')
   const { desk } = world
   const file = desk.file('r1.bundle')
-  const wrote = await desk.run('a', 'export', '-o', file)
-  t.is(wrote.exit, 0, errorOf(wrote))
-  t.ok(wrote.stdout.includes(`join    ${world.told}`), 'it prints the newest join string')
+  const exported = await desk.run('a', 'export', '-o', file)
+  t.is(exported.exit, 0, errorOf(exported))
+  t.ok(exported.stdout.includes(`join    ${world.told}`), 'it prints the newest join string')
 
-  // The launcher is not started yet: the next start finds what was put into the home.
+  // Import before the launcher starts.
   const first = await Machine.lay(t, world.told)
-  const taken = await first.say('import', file)
-  t.is(taken.exit, 0, taken.stderr)
-  t.alike(taken.final?.data['releases'], [release])
+  const imported = await first.say('import', file)
+  t.is(imported.exit, 0, imported.stderr)
+  t.alike(imported.final?.data['releases'], [release])
   first.run(t)
   await first.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
-  // This one runs already, and knows nothing but the network.
+  // Import into a running node that has no releases.
   const second = await Machine.lay(t, world.told)
   second.run(t)
   await second.until(() => true)
-  const given = await second.say('import', file)
-  t.is(given.exit, 0, given.stderr)
+  const liveImport = await second.say('import', file)
+  t.is(liveImport.exit, 0, liveImport.stderr)
   await second.until(({ running }) => running?.label === '1.0.0')
 
-  // What a node installed, it gives on.
+  // A node can export the release it installed.
   const copy = desk.file('again.bundle')
   const again = await second.say('export', release, '-o', copy)
   t.is(again.exit, 0, again.stderr)
@@ -49,7 +48,7 @@ test('a node that reaches nobody installs from a file', { timeout: 400_000 }, as
   t.alike(
     twice.final?.data['cores'],
     { new: 0, known: 2, left: 0 },
-    'a second time changes nothing'
+    'importing is idempotent'
   )
 })
 
@@ -64,40 +63,40 @@ test('a node that reaches only a mirror installs from it', { timeout: 400_000 },
   machine.run(t)
   await machine.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
 
-  // What it installed, it mirrors for the next, through its daemon.
+  // The node exports a mirror of its own through the daemon.
   const own = desk.file('own')
   const mirrored = await machine.say('export', '--mirror', own)
   t.is(mirrored.exit, 0, mirrored.stderr)
   t.alike(mirrored.final?.data['releases'], [release])
-  const far = await Machine.lay(t, world.told, { mirrors: [own] })
-  far.run(t)
-  await far.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
+  const downstream = await Machine.lay(t, world.told, { mirrors: [own] })
+  downstream.run(t)
+  await downstream.until(({ running, state }) => running?.label === '1.0.0' && state === 'idle')
   const two = await machine.say('export', '-o', desk.file('x'), '--mirror', own)
   t.is(two.exit, 2)
 
-  // The next one is fetched and waits for its place, as with any peer.
+  // An imported upgrade still waits for its turn in the rollout.
   const next = await world.release('2.0.0')
   const file = desk.file('r2.bundle')
   await desk.must('a', 'export', next, '-o', file)
-  const taken = await machine.say('import', file)
-  t.is(taken.exit, 0, taken.stderr)
+  const imported = await machine.say('import', file)
+  t.is(imported.exit, 0, imported.stderr)
   for (;;) {
     const { final } = await machine.say('why', next)
     const all = final?.data['conditions'] as readonly { id: string; ok: boolean | null }[]
     if (all.find(({ id }) => id === 'ready')?.ok !== true) continue
-    t.is(final?.data['first'], 'place', 'its tree is here, and nothing of the plan was skipped')
+    t.is(final?.data['first'], 'place', 'the tree is downloaded and the plan still applies')
     break
   }
 })
 
-test('what is in a file is not believed because it is there', async (t) => {
+test('corrupt bundles and bundles from another network are rejected', async (t) => {
   const world = await World.found(await t.tmp())
   const { desk } = world
   const release = await world.release('1.0.0')
   const file = desk.file('r1.bundle')
   await desk.must('a', 'export', '-o', file)
-  const whole = readFileSync(file)
-  const spoilt = (name: string, bytes: Uint8Array): string => {
+  const original = readFileSync(file)
+  const corrupt = (name: string, bytes: Uint8Array): string => {
     writeFileSync(desk.file(name), bytes)
     return desk.file(name)
   }
@@ -105,35 +104,35 @@ test('what is in a file is not believed because it is there', async (t) => {
   const codeOf = async (path: string): Promise<unknown> =>
     (await machine.say('import', path)).final?.code
   t.is(await codeOf(desk.file('none')), 'USAGE')
-  t.is(await codeOf(spoilt('short', whole.subarray(0, whole.length - 40))), 'INCOMPLETE')
-  t.is(await codeOf(spoilt('long', Buffer.concat([whole, Buffer.alloc(9)]))), 'LENGTH_EXCEEDED')
-  const bent = Buffer.from(whole)
-  bent[whole.length - 100]! ^= 1
-  t.is(await codeOf(spoilt('bent', bent)), 'HASH_MISMATCH')
-  t.is(await codeOf(spoilt('text', Buffer.from('a letter to somebody'))), 'NOT_CANONICAL')
+  t.is(await codeOf(corrupt('short', original.subarray(0, original.length - 40))), 'INCOMPLETE')
+  t.is(await codeOf(corrupt('long', Buffer.concat([original, Buffer.alloc(9)]))), 'LENGTH_EXCEEDED')
+  const flipped = Buffer.from(original)
+  flipped[original.length - 100]! ^= 1
+  t.is(await codeOf(corrupt('bent', flipped)), 'HASH_MISMATCH')
+  t.is(await codeOf(corrupt('text', Buffer.from('a letter to somebody'))), 'NOT_CANONICAL')
 
-  // A file of another network, whole and signed by its own people.
+  // A valid bundle from another network.
   const other = await World.found(await t.tmp())
   await other.release('1.0.0')
-  const strange = other.desk.file('strange.bundle')
-  await other.desk.must('a', 'export', '-o', strange)
-  const wrong = await machine.say('import', strange)
+  const otherNetwork = other.desk.file('strange.bundle')
+  await other.desk.must('a', 'export', '-o', otherNetwork)
+  const wrong = await machine.say('import', otherNetwork)
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
   t.ok(wrong.final?.message?.includes('belongs to network'), wrong.final?.message)
 
-  // Nothing of all this is left in the home, and the good one still goes in.
-  const held = await disk.list(join(machine.home, 'trusted'))
-  t.alike(held, [], 'nothing was believed')
+  // Rejected imports leave nothing behind, and a valid one still works.
+  const stored = await disk.list(join(machine.home, 'trusted'))
+  t.alike(stored, [], 'no statement was stored')
   const dry = await machine.say('import', file, '--dry-run')
   t.alike([dry.exit, dry.final?.data['cores']], [0, 2])
-  const taken = await machine.say('import', file)
-  t.alike([taken.exit, taken.final?.data['releases']], [0, [release]])
+  const imported = await machine.say('import', file)
+  t.alike([imported.exit, imported.final?.data['releases']], [0, [release]])
   const bare = await Machine.lay(t, world.told)
   writeFileSync(join(bare.home, 'ota-node.toml'), '')
   t.is((await bare.say('import', file)).final?.code, 'CONFIG_INVALID', 'no network is named')
 })
 
-test('an export names one place, and one release that is here', async (t) => {
+test('export needs exactly one destination and a known release', async (t) => {
   const world = await World.found(await t.tmp())
   const { desk } = world
   const first = await world.release('1.0.0')
@@ -150,22 +149,22 @@ test('an export names one place, and one release that is here', async (t) => {
   await machine.say('import', desk.file('old.bundle'))
   const known = (await machine.say('trust')).stdout
   t.ok(known.includes(first))
-  t.absent(known.includes(second), 'nobody waits for bytes that did not come along')
+  t.absent(known.includes(second), 'releases without content are left out')
   const lacking = await machine.say('export', first, '-o', desk.file('z'))
-  t.is(lacking.exit, 0, 'a node that has not run yet gives on what it took')
+  t.is(lacking.exit, 0, 'a node can re-export before its first run')
 })
 
-/** A repository whose build copies the app of the fixtures; the id of its source. */
+/** Packs a repository whose build copies the fixture app. Returns the source file argument. */
 async function packSource({ desk }: World): Promise<string> {
   const app = join(repoRoot, 'fixtures', 'apps', 'good')
-  const given = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
+  const otaJson = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
   const start = ['node', 'server.js', '${PORT}', 'built']
   const copies = ['server.js', 'ota.json'].map(
     (name) => `fs.copyFileSync('${name}', 'dist/${name}')`
   )
   layRepository(desk.file('repository'), {
     'server.js': readFileSync(join(app, 'server.js'), 'utf8'),
-    'ota.json': JSON.stringify({ ...given, version: '1.0.0', start }),
+    'ota.json': JSON.stringify({ ...otaJson, version: '1.0.0', start }),
     'build.js': ["const fs = require('fs')", "fs.mkdirSync('dist')", ...copies, ''].join('\n'),
     'ota-build.json': recipe({ env: {}, vendor: [], dependencies: [] })
   })
@@ -175,7 +174,7 @@ async function packSource({ desk }: World): Promise<string> {
 }
 
 test(
-  'S52 a node that builds installs what its own build gives, and nothing else',
+  'S52 a node that builds from source installs only a matching build',
   { skip: jail === null || !hasGit, timeout: 400_000 },
   async (t) => {
     const world = await World.found(await t.tmp())
@@ -185,66 +184,66 @@ test(
     await desk.must('a', 'export', '-o', desk.file('r1.bundle'))
     const builds = { more: ['[policy]', 'build = true'] }
     const machine = await Machine.lay(t, world.told, builds)
-    const taken = await machine.say('import', desk.file('r1.bundle'))
-    t.alike(taken.final?.data['cores'], { new: 3, known: 0, left: 0 }, 'tree, patches, source')
+    const imported = await machine.say('import', desk.file('r1.bundle'))
+    t.alike(imported.final?.data['cores'], { new: 3, known: 0, left: 0 }, 'tree, patches, source')
     const running = machine.run(t)
     await machine.until(({ running: now, state }) => now?.label === '1.0.0' && state === 'idle')
     await running.stop()
     const log = readFileSync(join(machine.home, 'node.log'), 'utf8')
     t.ok(/"?event"?[:=] ?"?built"?/.test(log) || / built /.test(log), 'by its own build')
 
-    // Signed is another tree than the source gives: those who fetch run it, who builds does not.
+    // The signed tree differs from the build output, so a building node rejects it.
     const second = await World.found(await t.tmp())
     const other = await packSource(second)
     writeFileSync(join(second.desk.file('tree'), 'more.js'), '// from nowhere')
     await second.commit('r1', second.desk.file('tree'), other)
     await second.desk.must('a', 'export', '-o', second.desk.file('r1.bundle'))
-    const wary = await Machine.lay(t, second.told, builds)
-    await wary.say('import', second.desk.file('r1.bundle'))
-    wary.run(t)
-    const status = await wary.until(({ quarantine }) => quarantine.length > 0)
+    const builder = await Machine.lay(t, second.told, builds)
+    await builder.say('import', second.desk.file('r1.bundle'))
+    builder.run(t)
+    const status = await builder.until(({ quarantine }) => quarantine.length > 0)
     t.alike([status.quarantine[0]?.why, status.quarantine[0]?.code], ['own', 'BUILD_MISMATCH'])
     t.is(status.running, null, 'nothing of it runs')
-    const said = readFileSync(join(wary.home, 'node.log'), 'utf8')
-    t.ok(/the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(said), 'both digests')
+    const builderLog = readFileSync(join(builder.home, 'node.log'), 'utf8')
+    t.ok(/the build produced tree [0-9a-f]{64}, but [0-9a-f]{64} was signed/.test(builderLog), 'both digests')
   }
 )
 
-const patient = { timeout: 400_000 }
+const longTimeout = { timeout: 400_000 }
 
-test('a bundle and a mirror are judged offline, all of them', patient, async (t) => {
+test('verify checks bundles and mirrors offline', longTimeout, async (t) => {
   const world = await World.found(await t.tmp())
   await world.release('1.0.0')
   const { desk } = world
   const file = desk.file('r1.bundle')
   await desk.must('a', 'export', '-o', file)
-  const judged = await node(['verify', file, '--network', world.told, '--json'])
-  t.is(judged.exit, 0, judged.stderr)
-  t.alike([judged.final?.data['judged'], judged.final?.data['refused']], [2, 0])
+  const verified = await node(['verify', file, '--network', world.told, '--json'])
+  t.is(verified.exit, 0, verified.stderr)
+  t.alike([verified.final?.data['judged'], verified.final?.data['refused']], [2, 0])
   const mirror = desk.file('mirror')
   await desk.must('a', 'export', '--mirror', mirror)
   const same = await node(['verify', mirror, '--network', world.told, '--json'])
-  t.alike(same.final?.data, judged.final?.data, 'a mirror holds the same')
+  t.alike(same.final?.data, verified.final?.data, 'a mirror holds the same')
   const trees = (same.final?.data['trees'] ?? []) as readonly unknown[]
   t.is(trees.length, 1)
   const [core = ''] = readdirSync(join(mirror, 'cores'))
   appendFileSync(join(mirror, 'cores', core), 'x')
-  t.is((await node(['verify', mirror])).exit, 0, 'what lies behind a core is not read')
+  t.is((await node(['verify', mirror])).exit, 0, 'trailing bytes are ignored')
   const path = join(mirror, 'cores', core)
-  const spoilt = Buffer.from(readFileSync(path))
-  spoilt[spoilt.length - 2]! ^= 1
-  writeFileSync(path, spoilt)
+  const corrupt = Buffer.from(readFileSync(path))
+  corrupt[corrupt.length - 2]! ^= 1
+  writeFileSync(path, corrupt)
   t.is((await node(['verify', mirror, '--json'])).final?.code, 'HASH_MISMATCH')
   writeFileSync(path, '')
   t.is((await node(['verify', mirror, '--json'])).final?.code, 'INCOMPLETE')
   const carried = await node(['import', mirror])
   t.ok(carried.stderr.includes('below [mirrors] of the configuration'), carried.stderr)
   const other = await World.found(await t.tmp())
-  const strange = await node(['verify', file, '--network', other.told, '--json'])
-  t.not(strange.exit, 0, 'of another network')
-  const bent = Buffer.from(readFileSync(file))
-  bent[bent.length - 100]! ^= 1
-  writeFileSync(file, bent)
+  const otherNetwork = await node(['verify', file, '--network', other.told, '--json'])
+  t.not(otherNetwork.exit, 0, 'of another network')
+  const flipped = Buffer.from(readFileSync(file))
+  flipped[flipped.length - 100]! ^= 1
+  writeFileSync(file, flipped)
   const broken = await node(['verify', file, '--network', world.told, '--json'])
   t.is(broken.final?.code, 'HASH_MISMATCH')
 })

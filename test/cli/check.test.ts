@@ -1,4 +1,4 @@
-// `ota-node check`: every peer is asked now, and the answer is what came of it.
+// Tests `ota-node check`, which queries all peers for new statements.
 import test from 'brittle'
 import type { Clock } from '../../lib/base/ports.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -15,7 +15,7 @@ import { codeOf } from '../tools/refusal.ts'
 const network = foundNetwork()
 const release = signRelease(network.id, makeRelease(network.id))
 
-/** A clock that moves only as it is waited for. */
+/** A clock that advances only when a timer is set. */
 function drivenClock(): Clock {
   let nowMs = 0
   return {
@@ -31,15 +31,15 @@ function drivenClock(): Clock {
   }
 }
 
-interface World {
+interface Options {
   readonly peers: number
-  /** What the peers have; it comes when they are asked. */
+  /** Statements the peers deliver when queried. */
   readonly theirs?: readonly Statement[]
   readonly running?: { readonly epoch: number; readonly seq: number } | null
   readonly rung?: number
 }
 
-async function world({ peers, theirs = [], running = null, rung = 0 }: World) {
+async function setUp({ peers, theirs = [], running = null, rung = 0 }: Options) {
   const node = await nodeOf(network)
   const { authority } = node
   const asked: boolean[] = []
@@ -71,7 +71,7 @@ async function world({ peers, theirs = [], running = null, rung = 0 }: World) {
       throw new Error(text)
     }
   }
-  // Cast: no other field of the status is read here.
+  // No other status field is read.
   const status = async () => await Promise.resolve({ channel: 'stable', running } as StatusView)
   return {
     asked,
@@ -81,36 +81,36 @@ async function world({ peers, theirs = [], running = null, rung = 0 }: World) {
   }
 }
 
-test('what peers have comes in, and is named', async (t) => {
-  const { run, asked } = await world({ peers: 2, theirs: [release] })
+test('check fetches and lists new statements', async (t) => {
+  const { run, asked } = await setUp({ peers: 2, theirs: [release] })
   const { news, newest, asked: count, agree, message } = await run()
   t.alike(news, [{ id: toName(idOfStatement(release)), type: 'release' }])
   t.is(newest, toName(idOfStatement(release)))
   t.alike([count, agree], [2, 2])
   t.ok(message.startsWith('2 peers asked: 1 statement came, newest release '), message)
-  t.alike(asked, [true, false], 'the search is ended that was begun for this')
+  t.alike(asked, [true, false], 'the search is started and stopped')
 })
 
 test('nothing new is NOTHING_TO_DO, and no peer is NO_PEERS', async (t) => {
-  t.is(await codeOf((await world({ peers: 1 })).run()), 'NOTHING_TO_DO')
-  const same = await world({ peers: 1, theirs: [release], running: { epoch: 1, seq: 1 } })
-  t.is((await same.run()).newest, null, 'it came, and is what runs')
-  t.is(await codeOf(same.run()), 'NOTHING_TO_DO', 'and is no news again')
-  const alone = await world({ peers: 0, theirs: [release] })
+  t.is(await codeOf((await setUp({ peers: 1 })).run()), 'NOTHING_TO_DO')
+  const same = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 1 } })
+  t.is((await same.run()).newest, null, 'the received release is already running')
+  t.is(await codeOf(same.run()), 'NOTHING_TO_DO', 'it is not reported twice')
+  const alone = await setUp({ peers: 0, theirs: [release] })
   t.is(await codeOf(alone.run()), 'NO_PEERS')
-  t.alike(alone.asked, [], 'nobody was asked')
+  t.alike(alone.asked, [], 'no search was started')
 })
 
-test('a newer release that is known already is worth an answer', async (t) => {
-  const { run } = await world({ peers: 1, theirs: [release], running: { epoch: 1, seq: 0 } })
+test('an already known newer release is still reported', async (t) => {
+  const { run } = await setUp({ peers: 1, theirs: [release], running: { epoch: 1, seq: 0 } })
   await run()
   const { news, newest } = await run()
   t.alike([news, newest], [[], toName(idOfStatement(release))])
 })
 
-test('it ends in bounded time when peers never agree, and stops no search of others', async (t) => {
-  const { asked, clock, run } = await world({ peers: 1, rung: 3, theirs: [release] })
+test('check finishes in bounded time and leaves an existing search running', async (t) => {
+  const { asked, clock, run } = await setUp({ peers: 1, rung: 3, theirs: [release] })
   await run()
   t.ok(clock.steadyMs() <= 7_000, `${clock.steadyMs()} ms`)
-  t.alike(asked, [true], 'the search of a stale node goes on')
+  t.alike(asked, [true], 'the search is not stopped')
 })

@@ -1,26 +1,26 @@
-// One person with every role, and a release of theirs that is stopped, let go on, and taken back.
+// Tests pause, resume and abort with a single signer who has every role.
 import test from 'brittle'
 import { Signers } from './signers.ts'
 
-test('a quorum pauses, resumes and aborts what it released', async (t) => {
-  const desk = new Signers(await t.tmp())
-  await desk.foundAlone('a')
-  desk.layBuild('build', '1.0.0')
-  const release = await desk.propose('r1.req')
-  await desk.sign('a', 'r1.req', 'r1.sig')
-  await desk.must('a', 'commit', 'r1.req', 'r1.sig', '--alone')
+test('a quorum pauses, resumes and aborts a release', async (t) => {
+  const signers = new Signers(await t.tmp())
+  await signers.foundAlone('a')
+  signers.layBuild('build', '1.0.0')
+  const release = await signers.propose('r1.req')
+  await signers.sign('a', 'r1.req', 'r1.sig')
+  await signers.must('a', 'commit', 'r1.req', 'r1.sig', '--alone')
 
   const short = release.slice(0, 8)
-  const { control } = await desk.must('a', 'pause', short, '--reason', 'looking', '-o', 'p.req')
-  await desk.sign('a', 'p.req', 'p.sig')
-  await desk.must('a', 'commit', 'p.req', 'p.sig', '--alone')
-  t.ok((await desk.run('a', 'log')).stdout.includes('  paused  '))
-  const resumed = await desk.must('a', 'resume', short, '-o', 'resume.req')
-  t.alike(resumed['lifts'], [control], 'with -y all that is in force is lifted')
-  const { exit, stderr } = await desk.run('a', 'resume', short, '-o', 'resume.req')
+  const { control } = await signers.must('a', 'pause', short, '--reason', 'looking', '-o', 'p.req')
+  await signers.sign('a', 'p.req', 'p.sig')
+  await signers.must('a', 'commit', 'p.req', 'p.sig', '--alone')
+  t.ok((await signers.run('a', 'log')).stdout.includes('  paused  '))
+  const resumed = await signers.must('a', 'resume', short, '-o', 'resume.req')
+  t.alike(resumed['lifts'], [control], '-y lifts every active restriction')
+  const { exit, stderr } = await signers.run('a', 'resume', short, '-o', 'resume.req')
   t.is(exit, 2)
   t.ok(stderr.includes('in force: '))
-  await desk.must(
+  await signers.must(
     'a',
     'abort',
     short,
@@ -31,7 +31,7 @@ test('a quorum pauses, resumes and aborts what it released', async (t) => {
     '-o',
     'abort.req'
   )
-  await desk.sign('a', 'abort.req', 'abort.sig')
-  await desk.must('a', 'commit', 'abort.req', 'abort.sig', '--alone')
-  t.ok((await desk.run('a', 'log')).stdout.includes('  aborted  '))
+  await signers.sign('a', 'abort.req', 'abort.sig')
+  await signers.must('a', 'commit', 'abort.req', 'abort.sig', '--alone')
+  t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
 })

@@ -1,3 +1,4 @@
+/** In-memory fixtures for publisher unit tests. */
 import { isOtaError } from '../../lib/base/errors.ts'
 import { placesIn, type Desk } from '../../lib/publish/desk.ts'
 import type { SigningKey } from '../../lib/publish/papers/keyfile.ts'
@@ -17,13 +18,13 @@ export async function codeOf(fn: () => unknown): Promise<string | null> {
   }
 }
 
-/** A signer's desk, its disk in memory and its clock driven by hand. */
+/** A publisher context with an in-memory disk and a simulated clock. */
 export function deskIn(disk: MemoryDisk, clock = new SimClock(testNowMs)): Desk {
   const dice = { next: () => 0.5, fill: (bytes: Uint8Array) => bytes.fill(7) }
   return { disk, clock, dice, places: placesIn('/home') }
 }
 
-/** The key of person `n`, as signing asks for it. */
+/** The signing key of test signer `n`. */
 export function keyed(n: number): Pick<SigningKey, 'label' | 'key' | 'sign'> {
   const pair = person(n)
   return { label: `p${n}`, key: pair.key, sign: (bytes) => Promise.resolve(sign(bytes, pair)) }

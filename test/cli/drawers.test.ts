@@ -1,4 +1,4 @@
-// Two signers, one of whom draws the order of a release with a one-time value.
+// Tests drawers: signers whose one-time value randomizes the rollout order.
 import test from 'brittle'
 import { decodeEntry } from '../../lib/records/authority/entries.ts'
 import { decodeAnswer } from '../../lib/records/people.ts'
@@ -9,16 +9,16 @@ import { errorOf, hintOf } from './signers.ts'
 
 stretchLess()
 
-async function proofOf(path: string): Promise<number> {
+async function proofLength(path: string): Promise<number> {
   const { entry } = decodeAnswer(await readLineFile(realDisk(), path))
   return decodeEntry(entry)?.proof?.byteLength ?? 0
 }
 
-test('a release waits for the value of the drawer it names, then goes out', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a', 'b', 'c'], '--root', '2', '--release', '2', '--draw', 'file:c.card')
-  desk.layBuild('build', '1.0.0')
-  const unknown = await desk.run(
+test("a release cannot be committed without its drawer's value", async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2', '--draw', 'file:c.card')
+  signers.layBuild('build', '1.0.0')
+  const unknown = await signers.run(
     'a',
     'propose',
     'file:none.pack',
@@ -28,27 +28,27 @@ test('a release waits for the value of the drawer it names, then goes out', asyn
     'code'
   )
   t.is(unknown.exit, 2)
-  await desk.propose('a', 'r1', '--draw', 'c')
-  const review = await desk.run('b', 'review', 'file:r1.req')
-  t.ok(review.stdout.includes('order drawn by c: draw 0\n'), 'drawers have names here')
-  const answers = await desk.sign('r1', 'a', 'b')
-  t.is(await proofOf(answers[0]!), 0)
-  const short = await desk.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y', '--json')
-  t.is(short.exit, 10, 'S101: k signatures are there, her value is not')
-  t.is(short.lines.at(-1)?.code, 'DRAW_INCOMPLETE')
-  t.ok(/^release \w{8} lacks the draw value of c$/.test(errorOf(short)))
-  t.is(hintOf(short), `ask c to run: ota-publish sign ${desk.file('r1.req')}`)
+  await signers.propose('a', 'r1', '--draw', 'c')
+  const review = await signers.run('b', 'review', 'file:r1.req')
+  t.ok(review.stdout.includes('order drawn by c: draw 0\n'), 'the drawer is shown by label')
+  const answers = await signers.sign('r1', 'a', 'b')
+  t.is(await proofLength(answers[0]!), 0)
+  const incomplete = await signers.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y', '--json')
+  t.is(incomplete.exit, 10, 'S101: the threshold is met but the draw value is missing')
+  t.is(incomplete.lines.at(-1)?.code, 'DRAW_INCOMPLETE')
+  t.ok(/^release \w{8} lacks the draw value of c$/.test(errorOf(incomplete)))
+  t.is(hintOf(incomplete), `ask c to run: ota-publish sign ${signers.file('r1.req')}`)
 
-  const [value = ''] = await desk.sign('r1', 'c')
-  t.is(await proofOf(value), 416, 'a value and twelve hashes')
-  const whole = await desk.run('a', 'commit', 'file:r1.req', ...answers, value, '--alone', '-y')
-  t.is(whole.exit, 0, errorOf(whole))
+  const [value = ''] = await signers.sign('r1', 'c')
+  t.is(await proofLength(value), 416, 'a value and twelve hashes')
+  const committed = await signers.run('a', 'commit', 'file:r1.req', ...answers, value, '--alone', '-y')
+  t.is(committed.exit, 0, errorOf(committed))
 
-  desk.layBuild('build', '1.1.0')
-  await desk.propose('a', 'r2', '--draw', 'c')
-  const next = await desk.run('c', 'review', 'file:r2.req')
+  signers.layBuild('build', '1.1.0')
+  await signers.propose('a', 'r2', '--draw', 'c')
+  const next = await signers.run('c', 'review', 'file:r2.req')
   t.ok(next.stdout.includes('draw 1\n'), 'draw numbers are never used twice')
-  const nobody = await desk.run(
+  const notDrawer = await signers.run(
     'a',
     'propose',
     'file:r2.pack',
@@ -59,22 +59,22 @@ test('a release waits for the value of the drawer it names, then goes out', asyn
     '--draw',
     'b'
   )
-  t.is(errorOf(nobody), 'the trust lists no drawer "b"')
+  t.is(errorOf(notDrawer), 'the trust lists no drawer "b"')
 })
 
-test('a drawer comes with a trust and gives her value under it', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a'], '--open')
-  await desk.newKeys('d')
-  await desk.must('a', 'trust', 'propose', '--add', 'draw=file:d.card', '-o', 'file:t2.req')
-  const t2 = await desk.sign('t2', 'a')
-  await desk.must('a', 'commit', 'file:t2.req', ...t2, '--alone')
-  desk.layBuild('build', '1.0.0')
-  await desk.propose('a', 'r1', '--draw', 'd')
-  // d never joined: her home has no trust, her anchor is the one on her card
-  const answers = await desk.sign('r1', 'a', 'd')
-  const whole = await desk.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y')
-  t.is(whole.exit, 0, errorOf(whole))
-  const shown = await desk.run('a', 'trust', 'show')
+test('a drawer added by a new trust can supply a value', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a'], '--open')
+  await signers.newKeys('d')
+  await signers.must('a', 'trust', 'propose', '--add', 'draw=file:d.card', '-o', 'file:t2.req')
+  const t2 = await signers.sign('t2', 'a')
+  await signers.must('a', 'commit', 'file:t2.req', ...t2, '--alone')
+  signers.layBuild('build', '1.0.0')
+  await signers.propose('a', 'r1', '--draw', 'd')
+  // d has not joined and has no trust, so the anchor on d's card is used.
+  const answers = await signers.sign('r1', 'a', 'd')
+  const committed = await signers.run('a', 'commit', 'file:r1.req', ...answers, '--alone', '-y')
+  t.is(committed.exit, 0, errorOf(committed))
+  const shown = await signers.run('a', 'trust', 'show')
   t.ok(/draw {5}1 of 1 {2}d \w{8} anchor \w{8}/.test(shown.stdout), shown.stdout)
 })

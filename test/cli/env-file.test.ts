@@ -1,3 +1,4 @@
+/** Tests parsing of `app.envFile` and masking of its values. */
 import { execFileSync } from 'node:child_process'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'

@@ -1,3 +1,4 @@
+/** Tests which recorded failures `status` and `why` display. */
 import test from 'brittle'
 import type { Failure } from '../../lib/host/diagnostics/failures.ts'
 import { toName } from '../../lib/trust/names.ts'
@@ -16,8 +17,8 @@ test('status and why show the failures of the releases they are about', async (t
   const failures = [failure('o'.repeat(52), 'OBSOLETE'), failure(next, 'NEXT')]
   const box = await served(t, home, failures)
   failures.push(failure(box.node.runs() ?? '', 'RUNNING'))
-  const shown = async (...words: string[]) => {
-    const { stdout } = await node([...words, '--home', home], {})
+  const shown = async (...args: string[]) => {
+    const { stdout } = await node([...args, '--home', home], {})
     return stdout.match(/OBSOLETE|NEXT|RUNNING/g)?.join() ?? ''
   }
   t.ok(/^(NEXT,)?RUNNING$/.test(await shown('status')))

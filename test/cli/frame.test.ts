@@ -1,4 +1,4 @@
-// A made-up program with four commands, run in memory: what the frame promises for both programs.
+// Tests the shared CLI framework with a sample program run in memory.
 import test from 'brittle'
 import { hinted, placeTyped } from '../../lib/cli/frame/hinted.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -70,7 +70,7 @@ async function run(...argv: readonly string[]) {
   return { exit, stdout: stdout.join(''), stderr: stderr.join('') }
 }
 
-test('a command gets its flags and says its result on stdout', async (t) => {
+test('a command receives its flags and prints its result to stdout', async (t) => {
   t.alike(await run('keys', 'new', '--label', 'a'), { exit: 0, stdout: 'key a\n', stderr: '' })
   t.alike(await run('keys', 'make', '--label', 'a'), { exit: 0, stdout: 'key a\n', stderr: '' })
   t.alike(await run('-v', '--timeout', '1s', 'keys', 'new', '--label=a'), {
@@ -117,7 +117,7 @@ test('with --json the last line is final, also after a failure', async (t) => {
   t.is((JSON.parse(misused.stdout) as { code: string }).code, 'USAGE')
 })
 
-test('an unknown flag or command is refused and the nearest one named', async (t) => {
+test('an unknown flag or command is rejected with a suggestion', async (t) => {
   const flag = await run('pack', 'x', '--form', 'y')
   t.is(flag.exit, 2)
   t.is(flag.stderr, 'ota-test: error: unknown flag --form\nota-test: hint: did you mean --from?\n')
@@ -139,8 +139,8 @@ test('an unknown flag or command is refused and the nearest one named', async (t
   t.ok((await run('zzzzzz')).stderr.includes('hint: see: ota-test help'))
 })
 
-test('each wrong use of flags and words has its own sentence', async (t) => {
-  const sentences: readonly [readonly string[], string][] = [
+test('each usage error has a specific message', async (t) => {
+  const cases: readonly [readonly string[], string][] = [
     [['pack'], 'pack needs DIR'],
     [['pack', 'a', 'b'], 'pack takes DIR and no more, got "b"'],
     [['keys', 'new', 'x'], 'keys new takes no words beside its flags, got "x"'],
@@ -152,25 +152,25 @@ test('each wrong use of flags and words has its own sentence', async (t) => {
     [['pack', 'a', '--timeout', '5'], '--timeout is a duration, got "5"'],
     [['fail', 'ask'], 'this asks for a confirmation and there is no terminal']
   ]
-  for (const [argv, sentence] of sentences) {
+  for (const [argv, message] of cases) {
     const { exit, stderr } = await run(...argv)
     t.is(exit, 2, argv.join(' '))
-    t.is(stderr.split('\n')[0], `ota-test: error: ${sentence}`)
+    t.is(stderr.split('\n')[0], `ota-test: error: ${message}`)
   }
 })
 
-test('what stands behind a bare -- belongs to the app, flags included', async (t) => {
+test('arguments after -- are passed through, including flags', async (t) => {
   const { stdout } = await run('run', '--json', '--', 'node', '--help', '--json')
   t.alike((JSON.parse(stdout) as { data: unknown }).data, { rest: ['node', '--help', '--json'] })
 })
 
-test('without a command it says what there is, and ends with 2', async (t) => {
+test('without a command, usage is printed and the exit code is 2', async (t) => {
   const stderr = 'Usage: ota-test\n\nota-test: error: no command is given\n'
   t.alike(await run(), { exit: 2, stdout: '', stderr })
   t.is((await run('--quiet')).stderr, 'ota-test: error: no command is given\n')
 })
 
-test('help and version are results and end with 0', async (t) => {
+test('help and version print to stdout and exit with 0', async (t) => {
   t.alike(await run('help'), { exit: 0, stdout: 'Usage: ota-test\n', stderr: '' })
   t.is((await run('keys', '--help')).stdout, 'usage of keys new\n')
   t.is((await run('help', 'pack')).stdout, 'usage of pack\n')
@@ -180,13 +180,13 @@ test('help and version are results and end with 0', async (t) => {
   t.is((await run('help', 'pakc')).exit, 2)
 })
 
-test('a command may end with a code though nothing threw', async (t) => {
+test('a command can return an error code without throwing', async (t) => {
   const { exit, stderr } = await run('fail', 'end')
   t.is(exit, 4)
   t.is(stderr, 'ota-test: error: nothing to do\n')
 })
 
-test('a fault of ours shows its stack with --verbose only', async (t) => {
+test('an internal error shows its stack only with --verbose', async (t) => {
   const quiet = await run('fail', 'bug')
   t.is(quiet.exit, 1)
   t.absent(quiet.stderr.includes('    at '))
@@ -194,28 +194,28 @@ test('a fault of ours shows its stack with --verbose only', async (t) => {
 })
 
 function noop(): void {
-  // an unused keyboard
+  // These tests do not read stdin.
 }
 
-function typed(text: string, ...argv: readonly string[]): string {
+function hintFor(text: string, ...argv: readonly string[]): string {
   const names = ['run', 'config', 'config check', 'quarantine ls']
   return hinted(text, { program: 'ota-node', names, place: placeTyped(argv) })
 }
 
-test('a hint names the home that the command was given, and no other', (t) => {
+test('hints repeat the --home and --config flags of the command', (t) => {
   const see = 'see first: ota-node quarantine ls'
-  t.is(typed(see, 'status'), see)
-  t.is(typed(see, 'status', '--home', '/srv/a'), `${see} --home /srv/a`)
-  t.is(typed(see, '--home=/srv/a b', 'status'), `${see} --home '/srv/a b'`)
-  t.is(typed(see, 'run', '--', '--home', '/srv/a'), see, 'words of the app are not ours')
+  t.is(hintFor(see, 'status'), see)
+  t.is(hintFor(see, 'status', '--home', '/srv/a'), `${see} --home /srv/a`)
+  t.is(hintFor(see, '--home=/srv/a b', 'status'), `${see} --home '/srv/a b'`)
+  t.is(hintFor(see, 'run', '--', '--home', '/srv/a'), see, 'app arguments are ignored')
   const two = 'mend it, then: ota-node config check, then ota-node run --home DIR'
   t.is(
-    typed(two, '--config', 'x.toml', 'status', '--home', 'h'),
+    hintFor(two, '--config', 'x.toml', 'status', '--home', 'h'),
     'mend it, then: ota-node config check --home h --config x.toml, ' +
       'then ota-node run --home h --config x.toml'
   )
   t.is(
-    typed('ota-publish sign r1, ota-node running', '--home', 'h'),
+    hintFor('ota-publish sign r1, ota-node running', '--home', 'h'),
     'ota-publish sign r1, ota-node running'
   )
 })

@@ -7,8 +7,7 @@ export interface JsonGolden {
   readonly code?: string
 }
 
-/** The committed bytes of records, as the programs of other people would read them. */
+/** Reads the golden encodings in fixtures/records. */
 export function readJsonGoldens(file: 'statements' | 'refused'): readonly JsonGolden[] {
-  // Cast: our own file.
   return JSON.parse(readFileSync(`fixtures/records/${file}.json`, 'utf8')) as readonly JsonGolden[]
 }

@@ -1,5 +1,4 @@
-// A halt seen by `watch`: on a terminal the abort is drafted, reviewed and signed there, and the
-// next signer is named. The rollout is made up, everything else is the real program.
+// When `watch` sees a halt, it offers to draft and sign an abort. Only the rollout data is faked.
 import test from 'brittle'
 import { existsSync, writeFileSync } from 'node:fs'
 import { runProgram, type Context } from '../../lib/cli/frame/program.ts'
@@ -14,8 +13,8 @@ import { InsideDesk, stretchLess } from './inside.ts'
 
 stretchLess()
 
-/** A keyboard at which these lines are typed, one for each question. */
-class Typist {
+/** A fake terminal that answers each prompt with the next line. */
+class FakeTerminal {
   readonly isTTY = true
   readonly #lines: string[]
   #data: ((chunk: Uint8Array) => void) | null = null
@@ -39,18 +38,18 @@ class Typist {
   pause(): void {}
 }
 
-/** Sees a halt of `release` at this desk, with these answers typed. */
-async function seeHalt(desk: InsideDesk, release: string, typed: readonly string[]) {
-  const said: string[] = []
-  const sink = { write: (text: string) => said.push(text), isTTY: false }
+/** Runs the abort prompt for a halted release with the given input lines. */
+async function promptAbort(signers: InsideDesk, release: string, input: readonly string[]) {
+  const output: string[] = []
+  const sink = { write: (text: string) => output.push(text), isTTY: false }
   const run = async (context: Context): Promise<void> => {
-    const own = deskOf(context)
-    const authority = await needAuthority(own)
+    const publisher = deskOf(context)
+    const authority = await needAuthority(publisher)
     const known = heldRelease(authority.believed, fromName(release))
-    await offerAbort(context, own, authority, halted(known))
+    await offerAbort(context, publisher, authority, haltedRow(known))
   }
-  const before = process.cwd()
-  process.chdir(desk.folder)
+  const cwd = process.cwd()
+  process.chdir(signers.folder)
   try {
     const exit = await runProgram(
       {
@@ -62,21 +61,21 @@ async function seeHalt(desk: InsideDesk, release: string, typed: readonly string
         ]
       },
       {
-        argv: ['see', '--home', desk.person('a').home],
+        argv: ['see', '--home', signers.person('a').home],
         env: {},
-        stdin: new Typist(typed),
+        stdin: new FakeTerminal(input),
         stdout: sink,
         stderr: sink,
         signal: new AbortController().signal
       }
     )
-    return { exit, text: said.join('') }
+    return { exit, text: output.join('') }
   } finally {
-    process.chdir(before)
+    process.chdir(cwd)
   }
 }
 
-function halted(release: Row['release']): Row {
+function haltedRow(release: Row['release']): Row {
   return {
     channel: 'stable',
     release,
@@ -111,53 +110,53 @@ function halted(release: Row['release']): Row {
   }
 }
 
-test('a halt becomes a signed abort at the terminal', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
-  desk.layBuild('build', '1.0.0')
-  const release = await desk.propose('a', 'r1')
-  const answers = await desk.sign('r1', 'a', 'b')
-  await desk.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+test('watch offers to sign an abort after a halt', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a', 'b', 'c'], '--root', '2', '--release', '2')
+  signers.layBuild('build', '1.0.0')
+  const release = await signers.propose('a', 'r1')
+  const answers = await signers.sign('r1', 'a', 'b')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
   const short = release.slice(0, 8)
 
-  const no = await seeHalt(desk, release, ['n'])
+  const no = await promptAbort(signers, release, ['n'])
   t.is(no.exit, 0)
   t.ok(no.text.includes('halted: 9 failures in 40 treated beside 120 controls'), no.text)
   t.ok(no.text.includes(`later: ota-publish abort ${short}`))
-  t.absent(existsSync(desk.file(`abort-${short}.req`)))
+  t.absent(existsSync(signers.file(`abort-${short}.req`)))
 
-  const wrong = await seeHalt(desk, release, ['y', 'y', 'not it'])
-  t.is(wrong.exit, 0, 'a watcher goes on')
+  const wrong = await promptAbort(signers, release, ['y', 'y', 'not it'])
+  t.is(wrong.exit, 0, 'watch continues')
   t.ok(wrong.text.includes('wrong pass phrase for key "a"'))
   t.ok(wrong.text.includes('0 of 2 signatures: send'))
 
-  const yes = await seeHalt(desk, release, ['y', 'y', 'pass phrase of a'])
+  const yes = await promptAbort(signers, release, ['y', 'y', 'pass phrase of a'])
   t.is(yes.exit, 0)
   t.ok(yes.text.includes(`abort of release ${short}`), 'the same review')
   t.ok(yes.text.includes(`1 of 2 signatures: send abort-${short}.req to b or c`), yes.text)
   t.absent(yes.text.includes('pass phrase of a\n'), 'the pass phrase is not shown')
 
   const name = `abort-${short}`
-  const join = await desk.must('a', 'join')
-  await desk.must('b', 'join', String(join['join']), '--bootstrap', 'none')
-  const [second = ''] = await desk.sign(name, 'b')
-  await desk.must('a', 'commit', `file:${name}.req`, `file:${name}.a.sig`, second, '--alone')
-  t.ok((await desk.run('a', 'log')).stdout.includes('  aborted  '))
+  const join = await signers.must('a', 'join')
+  await signers.must('b', 'join', String(join['join']), '--bootstrap', 'none')
+  const [second = ''] = await signers.sign(name, 'b')
+  await signers.must('a', 'commit', `file:${name}.req`, `file:${name}.a.sig`, second, '--alone')
+  t.ok((await signers.run('a', 'log')).stdout.includes('  aborted  '))
 })
 
-test('whoever watches sees how a vote stands, and what else is asked', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a'])
-  desk.layBuild('build', '1.0.0')
+test('watch shows the vote tally', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a'])
+  signers.layBuild('build', '1.0.0')
   const plan = { plan: 'small', votes: { need: 50, within: '24h', of: 3 } }
-  writeFileSync(desk.file('plan.json'), JSON.stringify(plan))
-  await desk.propose('a', 'r1', '--plan', 'file:plan.json', '--nodes', '3')
-  const answers = await desk.sign('r1', 'a')
-  await desk.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
-  const look = ['watch', '--once', '--bootstrap', 'none', '--timeout', '1s']
-  const { stdout } = await desk.run('a', ...look)
+  writeFileSync(signers.file('plan.json'), JSON.stringify(plan))
+  await signers.propose('a', 'r1', '--plan', 'file:plan.json', '--nodes', '3')
+  const answers = await signers.sign('r1', 'a')
+  await signers.must('a', 'commit', 'file:r1.req', ...answers, '--alone')
+  const watchArgs = ['watch', '--once', '--bootstrap', 'none', '--timeout', '1s']
+  const { stdout } = await signers.run('a', ...watchArgs)
   t.ok(stdout.includes('votes: 0 yes, 0 no of 3: the vote is open'), stdout)
-  const { lines } = await desk.run('a', ...look, '--json')
+  const { lines } = await signers.run('a', ...watchArgs, '--json')
   const votes = lines.find(({ tag }) => tag === 'rollout')?.data['votes']
   t.alike([Object(votes).of, Object(votes).accepted], [3, false])
 })

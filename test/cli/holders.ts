@@ -4,19 +4,19 @@ import { splitCommand } from '../../lib/host/signer/argv.ts'
 import { Inside } from './inside.ts'
 import type { Ended } from './signers.ts'
 
-/** Lines of one output that are shown, from its beginning and its end; a review has dozens. */
+/** How many leading and trailing lines of long output the transcript keeps. */
 const shown = { first: 12, last: 3 }
-/** What a terminal asks for; the answers are not seen either. */
+/** Passphrase prompts, which the transcript omits. */
 const prompt = /^(?:new )?pass phrase (?:of|for) |^the same again/
 
 /**
- * People in folders of their own, who exchange files and nothing else. Every command is typed in
- * its folder, and goes into the transcript with what it said.
+ * Signers in separate folders who share only the files they send. Records each command and its
+ * output in a transcript.
  */
 export class Holders {
   readonly root: string
   readonly transcript: string[] = []
-  readonly #people = new Map<string, Inside>()
+  readonly #signers = new Map<string, Inside>()
   readonly #network: readonly string[]
 
   constructor(root: string, bootstrap: string) {
@@ -24,94 +24,97 @@ export class Holders {
     this.#network = ['--bootstrap', bootstrap, '--host', '127.0.0.1']
   }
 
-  /** A remark between commands. */
+  /** Adds a comment to the transcript. */
   say(text: string): void {
     this.transcript.push('', `# ${text}`)
   }
 
-  folder(who: string): string {
-    return join(this.root, who)
+  folder(label: string): string {
+    return join(this.root, label)
   }
 
-  join(who: string): void {
-    mkdirSync(join(this.folder(who)), { recursive: true })
-    const home = join(this.folder(who), '.upswell')
-    this.#people.set(who, new Inside(home, 'the same for all, so that a thief needs one'))
+  join(label: string): void {
+    mkdirSync(join(this.folder(label)), { recursive: true })
+    const home = join(this.folder(label), '.upswell')
+    this.#signers.set(label, new Inside(home, 'the same for all, so that a thief needs one'))
   }
 
-  /** Copies files from one folder to others: a mail, a stick. */
+  /** Copies files from one signer's folder to others. */
   send(from: string, to: readonly string[], ...names: readonly string[]): void {
-    for (const who of to) {
+    for (const label of to) {
       for (const name of names)
-        copyFileSync(join(this.folder(from), name), join(this.folder(who), name))
+        copyFileSync(join(this.folder(from), name), join(this.folder(label), name))
     }
     this.transcript.push(`# ${from} sends ${names.join(', ')} to ${to.join(' and ')}`)
   }
 
-  /** Types one line in the folder of `who`; `online` adds how the network is reached. */
+  /** Runs a command line in a signer's folder. `online` adds the network flags. */
   async type(
-    who: string,
+    label: string,
     line: string,
     options: { readonly online?: boolean } = {}
   ): Promise<Ended> {
-    const words = splitCommand(line)
-    const more = options.online === true ? this.#network : []
-    const ended = await this.#in(who, async (person) => await person.run(...words, ...more, '-y'))
-    this.#write(who, line, seen(ended))
-    if (ended.exit !== 0) this.transcript.push(`  (exit ${ended.exit})`)
-    return ended
+    const args = splitCommand(line)
+    const flags = options.online === true ? this.#network : []
+    const result = await this.#inFolder(label, async (cli) => await cli.run(...args, ...flags, '-y'))
+    this.#write(label, line, seen(result))
+    if (result.exit !== 0) this.transcript.push(`  (exit ${result.exit})`)
+    return result
   }
 
-  /** As `type`, for a line that must succeed. */
+  /** Like `run`, but throws on failure. */
   async must(
-    who: string,
+    label: string,
     line: string,
     options: { readonly online?: boolean } = {}
   ): Promise<Ended> {
-    const ended = await this.type(who, line, options)
-    if (ended.exit !== 0) throw new Error(`${who}$ ota-publish ${line}: ${ended.stderr}`)
-    return ended
+    const result = await this.type(label, line, options)
+    if (result.exit !== 0) throw new Error(`${label}$ ota-publish ${line}: ${result.stderr}`)
+    return result
   }
 
-  /** Types a line that goes on until the result is called. */
-  async start(who: string, ready: string, line: string): Promise<() => Promise<number>> {
-    const words = [...splitCommand(line), ...this.#network]
-    this.#write(who, `${line} &`, [])
-    return await this.#in(who, async (person) => await person.start(ready, ...words))
+  /** Starts a long-running command and returns a function that stops it. */
+  async start(label: string, ready: string, line: string): Promise<() => Promise<number>> {
+    const args = [...splitCommand(line), ...this.#network]
+    this.#write(label, `${line} &`, [])
+    return await this.#inFolder(label, async (cli) => await cli.start(ready, ...args))
   }
 
-  /** One command after the other: a folder is where the process stands. */
-  async #in<T>(who: string, deed: (person: Inside) => Promise<T>): Promise<T> {
-    const person = this.#people.get(who)
-    if (person === undefined) throw new Error(`nobody here is ${who}`)
-    const before = process.cwd()
-    process.chdir(this.folder(who))
+  /**
+   * Runs `action` in a signer's folder. It changes the working directory, so calls must not
+   * overlap.
+   */
+  async #inFolder<T>(label: string, action: (cli: Inside) => Promise<T>): Promise<T> {
+    const cli = this.#signers.get(label)
+    if (cli === undefined) throw new Error(`unknown signer ${label}`)
+    const cwd = process.cwd()
+    process.chdir(this.folder(label))
     try {
-      return await deed(person)
+      return await action(cli)
     } finally {
-      process.chdir(before)
+      process.chdir(cwd)
     }
   }
 
-  #write(who: string, line: string, output: readonly string[]): void {
-    const most = shown.first + shown.last
+  #write(label: string, line: string, output: readonly string[]): void {
+    const max = shown.first + shown.last
     const lines =
-      output.length <= most + 1
+      output.length <= max + 1
         ? output
         : [
             ...output.slice(0, shown.first),
-            `… ${output.length - most} lines …`,
+            `… ${output.length - max} lines …`,
             ...output.slice(-shown.last)
           ]
-    this.transcript.push(`${who}$ ota-publish ${line}`, ...lines.map((one) => `  ${one}`))
+    this.transcript.push(`${label}$ ota-publish ${line}`, ...lines.map((text) => `  ${text}`))
   }
 }
 
-/** What a command left on the terminal, without what was asked and typed there. */
+/** A command's output lines, without prompts and blank lines. */
 export function seen({ stdout, stderr }: Ended): readonly string[] {
-  return `${stdout}${stderr}`.trimEnd().split('\n').filter(isSaid)
+  return `${stdout}${stderr}`.trimEnd().split('\n').filter(isOutput)
 }
 
-function isSaid(line: string): boolean {
+function isOutput(line: string): boolean {
   return line !== '' && !prompt.test(line)
 }

@@ -1,4 +1,4 @@
-// Who a node is: its key is made once, its slot is taken once, and both stay over restarts.
+// A node's key and slot are created once and persist across restarts.
 import test, { type TestContext } from 'brittle'
 import { concat, equal, type Bytes } from '../../lib/base/bytes.ts'
 import type { Code } from '../../lib/base/codes.ts'
@@ -28,7 +28,7 @@ const network = foundNetwork()
 const folder = 'home/daemon/keys'
 const seed = hash([Uint8Array.of(2, 7, 0, 0)])
 
-function inviteOf(slots: number, issuedMs = testNowMs, notAfterMs = 0): InviteFile {
+function makeInviteFile(slots: number, issuedMs = testNowMs, notAfterMs = 0): InviteFile {
   const canonical = encodeInvite({
     network: network.id,
     invite: nodePair(7).key,
@@ -45,12 +45,12 @@ function inviteOf(slots: number, issuedMs = testNowMs, notAfterMs = 0): InviteFi
   return { invite, seed, join: { version: 1, trustId: network.id } }
 }
 
-/** Dice that fall as told, and fill with their own number. */
-function dice(next: number, fill = 1): Dice {
+/** A random source that returns fixed values. */
+function fixedRandom(next: number, fill = 1): Dice {
   return { next: () => next, fill: (bytes) => bytes.fill(fill) }
 }
 
-interface Given {
+interface Options {
   readonly disk?: MemoryDisk
   readonly dice?: Dice
   readonly nowMs?: number
@@ -58,9 +58,9 @@ interface Given {
   readonly slot?: number | null
 }
 
-async function identity(given: Given = {}) {
-  const { disk = new MemoryDisk(), nowMs = testNowMs, invite = null, slot = null } = given
-  return await openIdentity({ disk, dice: given.dice ?? dice(0), nowMs }, folder, { invite, slot })
+async function identity(options: Options = {}) {
+  const { disk = new MemoryDisk(), nowMs = testNowMs, invite = null, slot = null } = options
+  return await openIdentity({ disk, dice: options.dice ?? fixedRandom(0), nowMs }, folder, { invite, slot })
 }
 
 function slotIn(membership: Bytes | null): number | null {
@@ -69,108 +69,108 @@ function slotIn(membership: Bytes | null): number | null {
 
 test('without an invite a node has a key and no slot', async (t) => {
   const disk = new MemoryDisk()
-  const { pair, membership } = await identity({ disk, dice: dice(0, 5) })
+  const { pair, membership } = await identity({ disk, dice: fixedRandom(0, 5) })
   t.is(membership, null)
   t.alike(disk.files(), [`${folder}/node`])
-  const again = await identity({ disk: disk.fork(), dice: dice(0, 6) })
+  const again = await identity({ disk: disk.fork(), dice: fixedRandom(0, 6) })
   t.alike(again.pair.key, pair.key, 'the key is made once')
-  const other = await identity({ dice: dice(0, 6) })
+  const other = await identity({ dice: fixedRandom(0, 6) })
   t.unlike(other.pair.key, pair.key)
 })
 
-test('a slot of the invite is taken, and what is made of it holds in the network', async (t) => {
-  const { pair, membership } = await identity({ invite: inviteOf(20), slot: 19 })
+test('claiming an invite slot gives a valid membership', async (t) => {
+  const { pair, membership } = await identity({ invite: makeInviteFile(20), slot: 19 })
   t.is(slotIn(membership), 19)
   const verdict = admit(believeNothing(network.id), network.first, testNowMs)
   t.is(verdict.tag, 'admitted')
   if (verdict.tag !== 'admitted') return
   const decoded = decodeMembership(membership!)
   t.ok(equal(decoded.certificate.node, pair.key))
-  const judged = verifyMembership(verdict.believed, decoded, testNowMs)
-  t.is(judged.tag, 'seat')
+  const verified = verifyMembership(verdict.believed, decoded, testNowMs)
+  t.is(verified.tag, 'seat')
 })
 
-test('a slot that the invite does not have is a misuse, and nothing is kept of it', async (t) => {
+test('an out-of-range slot is a usage error and is not stored', async (t) => {
   for (const slot of [20, 21, 65_535]) {
     const disk = new MemoryDisk()
     try {
-      await identity({ disk, invite: inviteOf(20), slot })
-      t.fail('it was taken')
+      await identity({ disk, invite: makeInviteFile(20), slot })
+      t.fail('expected an error')
     } catch (error) {
       if (!isOtaError(error, 'USAGE')) throw error
       t.is(error.message, `slot ${slot} is outside the invite, which has 20`)
       t.is(error.hint, 'choose a slot from 0 to 19')
     }
     t.absent(disk.files().includes(`${folder}/membership`))
-    const { membership } = await identity({ disk, invite: inviteOf(20), slot: 3 })
-    t.is(slotIn(membership), 3, 'and the next try is free')
+    const { membership } = await identity({ disk, invite: makeInviteFile(20), slot: 3 })
+    t.is(slotIn(membership), 3, 'a retry succeeds')
   }
 })
 
-test('a slot that nobody told is drawn among all there are', async (t) => {
+test('an unspecified slot is chosen at random from the full range', async (t) => {
   const drawn = []
-  for (const fall of [0, 0.5, 0.999_999]) {
-    const { membership } = await identity({ invite: inviteOf(20), dice: dice(fall) })
+  for (const value of [0, 0.5, 0.999_999]) {
+    const { membership } = await identity({ invite: makeInviteFile(20), dice: fixedRandom(value) })
     drawn.push(slotIn(membership))
   }
   t.alike(drawn, [0, 10, 19])
 })
 
-test('membership stays over restarts, whatever is told or drawn later', async (t) => {
+test('membership persists across restarts, regardless of later options', async (t) => {
   const disk = new MemoryDisk()
-  const first = await identity({ disk, invite: inviteOf(20), slot: 4 })
-  const later: Given = { disk: disk.fork(), dice: dice(0.9, 9), nowMs: testNowMs + 1 }
+  const first = await identity({ disk, invite: makeInviteFile(20), slot: 4 })
+  const later: Options = { disk: disk.fork(), dice: fixedRandom(0.9, 9), nowMs: testNowMs + 1 }
   t.alike(
-    (await identity({ ...later, invite: inviteOf(20), slot: 5 })).membership,
+    (await identity({ ...later, invite: makeInviteFile(20), slot: 5 })).membership,
     first.membership
   )
   t.alike((await identity(later)).membership, first.membership, 'also without the invite')
 })
 
 test('a certificate is never older than its invite, whatever the clock says', async (t) => {
-  const behind = await identity({ invite: inviteOf(2, testNowMs), nowMs: testNowMs - 9 })
+  const behind = await identity({ invite: makeInviteFile(2, testNowMs), nowMs: testNowMs - 9 })
   t.is(decodeMembership(behind.membership!).certificate.issuedMs, testNowMs)
-  const ahead = await identity({ invite: inviteOf(2, testNowMs), nowMs: testNowMs + 9 })
+  const ahead = await identity({ invite: makeInviteFile(2, testNowMs), nowMs: testNowMs + 9 })
   t.is(decodeMembership(ahead.membership!).certificate.issuedMs, testNowMs + 9)
 })
 
-test('an invite that is over makes no node, and ends none that has its slot', async (t) => {
+test('an expired invite rejects new nodes but keeps existing members', async (t) => {
   const disk = new MemoryDisk()
-  const invite = inviteOf(2, testNowMs, testNowMs + 5)
-  await refused(t, 'NOT_ELIGIBLE', { disk, invite, nowMs: testNowMs + 6 })
+  const invite = makeInviteFile(2, testNowMs, testNowMs + 5)
+  await assertRejected(t, 'NOT_ELIGIBLE', { disk, invite, nowMs: testNowMs + 6 })
   const { membership } = await identity({ disk, invite, slot: 1, nowMs: testNowMs + 5 })
   const later = await identity({ disk, invite, slot: 1, nowMs: testNowMs + 6 })
   t.alike(later.membership, membership)
 })
 
-test('an invite that was changed, or has another’s secret, makes no node', async (t) => {
-  const whole = inviteOf(2)
-  const signature = whole.invite.signature.slice()
+test('an invite with a bad signature or the wrong seed is rejected', async (t) => {
+  const valid = makeInviteFile(2)
+  const signature = valid.invite.signature.slice()
   signature[0] = (signature[0] ?? 0) ^ 1
-  await refused(t, 'BAD_SIGNATURE', {
-    invite: { ...whole, invite: { ...whole.invite, signature } }
+  await assertRejected(t, 'BAD_SIGNATURE', {
+    invite: { ...valid, invite: { ...valid.invite, signature } }
   })
-  await refused(t, 'BAD_KEY', { invite: { ...whole, seed: hash([Uint8Array.of(9)]) } })
+  await assertRejected(t, 'BAD_KEY', { invite: { ...valid, seed: hash([Uint8Array.of(9)]) } })
 })
 
-async function refused(t: TestContext, code: Code, given: Given): Promise<void> {
-  const disk = given.disk ?? new MemoryDisk()
+async function assertRejected(t: TestContext, code: Code, options: Options): Promise<void> {
+  const disk = options.disk ?? new MemoryDisk()
   try {
-    await identity({ ...given, disk })
-    t.fail('it was taken')
+    await identity({ ...options, disk })
+    t.fail('expected an error')
   } catch (error) {
     t.ok(isOtaError(error, code), code)
   }
   t.absent(disk.files().includes(`${folder}/membership`))
 }
 
-test('a membership that cannot be read is told, with the way out', async (t) => {
+test('an unreadable membership is reported with a hint', async (t) => {
   const disk = new MemoryDisk()
-  await identity({ disk, invite: inviteOf(2), slot: 0 })
+  await identity({ disk, invite: makeInviteFile(2), slot: 0 })
   await disk.writeDurable(`${folder}/membership`, toLine(Uint8Array.of(1, 2, 3)))
   try {
     await identity({ disk })
-    t.fail('it was taken')
+    t.fail('expected an error')
   } catch (error) {
     if (!isOtaError(error, 'CONFIG_INVALID')) throw error
     t.ok(error.message.startsWith(`${folder}/membership cannot be read: `))
@@ -178,23 +178,23 @@ test('a membership that cannot be read is told, with the way out', async (t) => 
   }
 })
 
-test('keys and membership are files of their owner alone', async (t) => {
+test('key and membership files are owner-only', async (t) => {
   const disk = new MemoryDisk()
-  await identity({ disk, invite: inviteOf(2), slot: 0 })
+  await identity({ disk, invite: makeInviteFile(2), slot: 0 })
   t.is((await disk.stat(folder))?.mode, 0o700)
   for (const name of ['node', 'membership']) {
     t.is((await disk.stat(`${folder}/${name}`))?.mode, 0o600, name)
   }
   const real = realDisk()
   const path = `${await t.tmp()}/node`
-  const pair = await openKeyPair(real, dice(0, 3), path)
+  const pair = await openKeyPair(real, fixedRandom(0, 3), path)
   t.is(((await real.stat(path))?.mode ?? 0) & 0o777, 0o600, 'on a real disk too')
-  t.alike((await openKeyPair(real, dice(0, 4), path)).key, pair.key)
+  t.alike((await openKeyPair(real, fixedRandom(0, 4), path)).key, pair.key)
 })
 
-test('an invite file says where to begin, and another file is refused', async (t) => {
+test('an invite file provides the checkpoint, and other files are rejected', async (t) => {
   const disk = new MemoryDisk()
-  const invite = inviteOf(2)
+  const invite = makeInviteFile(2)
   await disk.writeDurable('invite', toLine(encodeInviteFile(invite)))
   const read = await readInvite(disk, 'invite')
   const join = joinOfInvite(read)
@@ -209,7 +209,7 @@ test('an invite file says where to begin, and another file is refused', async (t
   ] as const) {
     try {
       await readInvite(disk, path)
-      t.fail('it was read')
+      t.fail('expected an error')
     } catch (error) {
       t.ok(isOtaError(error, code), path)
     }

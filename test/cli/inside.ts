@@ -1,3 +1,4 @@
+/** Runs `ota-publish` in the test process with a fake terminal. */
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
 import sodium from 'sodium-native'
@@ -6,27 +7,27 @@ import { runProgram } from '../../lib/cli/frame/program.ts'
 import type { Keyboard } from '../../lib/cli/frame/prompt.ts'
 import type { Ended, Line } from './signers.ts'
 
-/** What is written in one command. */
-class Written {
+/** Captures an output stream. */
+class OutputCapture {
   text = ''
   readonly isTTY = false
-  #heard: (() => void) | null = null
+  #onWrite: (() => void) | null = null
 
   write(part: string): void {
     this.text += part
-    this.#heard?.()
+    this.#onWrite?.()
   }
 
-  /** Settles once `part` was written. */
+  /** Resolves once the output contains `part`. */
   async until(part: string): Promise<void> {
     while (!this.text.includes(part)) {
-      await new Promise<void>((resolve) => (this.#heard = resolve))
+      await new Promise<void>((resolve) => (this.#onWrite = resolve))
     }
   }
 }
 
-/** Somebody at a terminal who types one answer whenever a secret or a yes is asked for. */
-class Typist implements Keyboard {
+/** A fake terminal that gives the same answer to every prompt. */
+class FakeTerminal implements Keyboard {
   readonly isTTY = true
   readonly #answer: string
   readonly #typed: Uint8Array[]
@@ -58,16 +59,16 @@ class Typist implements Keyboard {
   pause(): void {}
 }
 
-/** Runs one command line of `ota-publish` in this process, for somebody at a terminal. */
+/** Runs one `ota-publish` command in this process. */
 export async function runInside(
   argv: readonly string[],
   { env, passphrase, typed = [] }: Pick<Inside, 'env' | 'passphrase'> & { typed?: Uint8Array[] }
 ): Promise<Ended> {
-  const [stdout, stderr] = [new Written(), new Written()]
+  const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
   const exit = await runProgram(publishProgram(), {
     argv,
     env,
-    stdin: new Typist(passphrase, typed),
+    stdin: new FakeTerminal(passphrase, typed),
     stdout,
     stderr,
     signal: new AbortController().signal
@@ -75,12 +76,12 @@ export async function runInside(
   return { exit, stdout: stdout.text, stderr: stderr.text, lines: jsonLines(stdout.text) }
 }
 
-/** `ota-publish` in this process, at a terminal: the same program, without a start for each. */
+/** Runs commands with one signer's home and passphrase. */
 export class Inside {
   readonly home: string
   readonly passphrase: string
   readonly env: Readonly<Record<string, string | undefined>>
-  /** Every chunk that was typed so far, for whoever looks whether it was wiped. */
+  /** All input buffers so far, so that tests can check they were zeroed. */
   readonly typed: Uint8Array[] = []
 
   constructor(
@@ -97,14 +98,14 @@ export class Inside {
     return await runInside([...args, '--home', this.home], this)
   }
 
-  /** Starts a command that goes on until it is stopped; ready once it has printed `ready`. */
+  /** Starts a long-running command, waits until it prints `ready`, and returns a stop function. */
   async start(ready: string, ...args: readonly string[]): Promise<() => Promise<number>> {
-    const [stdout, stderr] = [new Written(), new Written()]
+    const [stdout, stderr] = [new OutputCapture(), new OutputCapture()]
     const stop = new AbortController()
     const ended = runProgram(publishProgram(), {
       argv: [...args, '--home', this.home],
       env: this.env,
-      stdin: new Typist(this.passphrase, this.typed),
+      stdin: new FakeTerminal(this.passphrase, this.typed),
       stdout,
       stderr,
       signal: stop.signal
@@ -114,14 +115,14 @@ export class Inside {
       throw new Error(`ota-publish ${args.join(' ')} ended with ${exit}: ${stderr.text}`)
     })
     await Promise.race([printed, early])
-    early.catch(() => undefined) // it ends when it is stopped
+    early.catch(() => undefined) // Also rejects after a normal stop.
     return async () => {
       stop.abort('SIGTERM')
       return await ended
     }
   }
 
-  /** As `run`, for a command that must succeed; gives the data of its final line. */
+  /** Like `run`, but throws on failure. Returns the data of the final JSON line. */
   async must(...args: readonly string[]): Promise<Line['data']> {
     const { exit, stderr, lines } = await this.run(...args, '--json', '-y')
     if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
@@ -137,10 +138,10 @@ function jsonLines(stdout: string): readonly Line[] {
     .map((line) => JSON.parse(line) as Line)
 }
 
-/** Signers who share a desk of files; each has a home of their own. */
+/** Signers with separate homes and a shared working folder. */
 export class InsideDesk {
   readonly folder: string
-  readonly #people = new Map<string, Inside>()
+  readonly #signers = new Map<string, Inside>()
 
   constructor(folder: string) {
     this.folder = folder
@@ -151,10 +152,10 @@ export class InsideDesk {
   }
 
   person(label: string, env: Inside['env'] = {}): Inside {
-    const known = this.#people.get(label)
+    const known = this.#signers.get(label)
     if (known !== undefined) return known
     const person = new Inside(this.file(`home-${label}`), `pass phrase of ${label}`, env)
-    this.#people.set(label, person)
+    this.#signers.set(label, person)
     return person
   }
 
@@ -171,9 +172,9 @@ export class InsideDesk {
     }
   }
 
-  /** Files and flags of the desk: `file:NAME` becomes the path of NAME. */
+  /** Expands `file:NAME` in arguments to a path in the shared folder. */
   words(...args: readonly string[]): string[] {
-    return args.map((word) => word.replaceAll(/\bfile:/g, `${this.folder}/`))
+    return args.map((arg) => arg.replaceAll(/\bfile:/g, `${this.folder}/`))
   }
 
   async run(label: string, ...args: readonly string[]): Promise<Ended> {
@@ -184,7 +185,7 @@ export class InsideDesk {
     return await this.person(label).must(...this.words(...args))
   }
 
-  /** Signs on behalf of each; the answers are `NAME.LABEL.sig`. */
+  /** Signs `NAME.req` as each signer. Returns the paths of the `NAME.LABEL.sig` files. */
   async sign(name: string, ...labels: readonly string[]): Promise<string[]> {
     const answers: string[] = []
     for (const label of labels) {
@@ -195,20 +196,23 @@ export class InsideDesk {
     return answers
   }
 
-  /** A network of these signers, committed by the first of them; `more` are flags of `init`. */
-  async found(labels: readonly string[], ...more: readonly string[]): Promise<string> {
+  /**
+   * Creates a network, committed by the first signer, and returns its join string. Extra flags go
+   * to `init`.
+   */
+  async found(labels: readonly string[], ...flags: readonly string[]): Promise<string> {
     await this.newKeys(...labels)
     const [first = ''] = labels
     const cards = labels.flatMap((label) => ['--card', `file:${label}.card`])
-    const who = more.includes('--open') ? [] : ['--enroller', `file:${first}.card`]
-    await this.must(first, 'init', '--name', 'demo', ...cards, ...who, ...more, '-o', 'file:t1.req')
+    const enroller = flags.includes('--open') ? [] : ['--enroller', `file:${first}.card`]
+    await this.must(first, 'init', '--name', 'demo', ...cards, ...enroller, ...flags, '-o', 'file:t1.req')
     const answers = await this.sign('t1', ...labels)
     const { join: text } = await this.must(first, 'commit', 'file:t1.req', ...answers)
     return String(text)
   }
 
-  /** Lays out a program of two files that a release can carry. */
-  layBuild(name: string, version: string, more: object = {}): void {
+  /** Writes a minimal two-file app. */
+  layBuild(name: string, version: string, overrides: object = {}): void {
     mkdirSync(this.file(name), { recursive: true })
     writeFileSync(this.file(`${name}/main.js`), `console.log('${version}')\n`)
     const otaJson = {
@@ -220,26 +224,26 @@ export class InsideDesk {
       health: { probe: { http: 'http:/' } },
       handover: { class: 'exclusive', proxy: 'bytes' },
       state: { class: 'none' },
-      ...more
+      ...overrides
     }
     writeFileSync(this.file(`${name}/ota.json`), JSON.stringify(otaJson))
   }
 
-  /** Packs `build` and proposes it as `NAME.req`; the id of the release. */
-  async propose(who: string, name: string, ...more: readonly string[]): Promise<string> {
-    await this.must(who, 'pack', 'file:build', '-o', `file:${name}.pack`)
+  /** Packs `build`, proposes it as `NAME.req` and returns the release id. */
+  async propose(label: string, name: string, ...flags: readonly string[]): Promise<string> {
+    await this.must(label, 'pack', 'file:build', '-o', `file:${name}.pack`)
     const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
-    const { release } = await this.must(who, 'propose', `file:${name}.pack`, ...kind, ...more)
+    const { release } = await this.must(label, 'propose', `file:${name}.pack`, ...kind, ...flags)
     return String(release)
   }
 }
 
 /**
- * Key files are stretched for a second and 256 MiB each, on purpose. A test that opens dozens and
- * is about something else stretches less; files made so open in this process only.
+ * Lowers the key derivation cost (normally a second and 256 MiB per key). Key files created
+ * afterwards open only in this process.
  */
 export function stretchLess(): void {
-  const whole = sodium.crypto_pwhash_async.bind(sodium)
+  const original = sodium.crypto_pwhash_async.bind(sodium)
   sodium.crypto_pwhash_async = async (key, passphrase, salt, ...cost) =>
-    await whole(key, passphrase, salt, 1, 8_192, cost[2])
+    await original(key, passphrase, salt, 1, 8_192, cost[2])
 }

@@ -1,4 +1,4 @@
-// One command makes a home a node of a network: from a join string, or from an invite file alone.
+// Tests `ota-node join` with a join string or an invite file.
 import { mkdir, readdir, readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -23,7 +23,7 @@ const other = foundNetwork({ name: 'other' })
 const joinOf = ({ id }: TestNetwork): string => formatJoin(id, { version: 1, id })
 
 /** An invite file on disk, for 20 slots of `network`. */
-async function inviteAt(t: TestContext, fields: Partial<InviteFields> = {}): Promise<string> {
+async function writeInvite(t: TestContext, fields: Partial<InviteFields> = {}): Promise<string> {
   const canonical = encodeInvite({
     network: network.id,
     invite: nodePair(7).key,
@@ -52,9 +52,9 @@ async function configOf(home: string) {
 
 test('a bare invite file is enough: it carries network and checkpoint', async (t) => {
   const home = join(await t.tmp(), 'home')
-  const invite = await inviteAt(t)
-  const said = await node(['join', invite, '--slot', '3', '--home', home, '--json'])
-  t.is(said.exit, 0)
+  const invite = await writeInvite(t)
+  const result = await node(['join', invite, '--slot', '3', '--home', home, '--json'])
+  t.is(result.exit, 0)
   const config = await configOf(home)
   t.alike([config.network, config.invite, config.slot], [joinOf(network), invite, 3])
   t.alike(await readdir(home), ['ota-node.toml'], 'keys are made at the first run')
@@ -63,20 +63,20 @@ test('a bare invite file is enough: it carries network and checkpoint', async (t
   t.ok(again.stdout.includes('already'))
 })
 
-test('a join string is enough in an open network, and takes an invite beside it', async (t) => {
+test('a join string works alone or with --invite', async (t) => {
   const home = await t.tmp()
   t.is((await node(['join', joinOf(network), '--home', home])).exit, 0)
   t.alike([(await configOf(home)).network, (await configOf(home)).invite], [joinOf(network), null])
   const second = await t.tmp()
-  const invite = await inviteAt(t)
-  const said = await node(['join', joinOf(network), '--invite', invite, '--home', second])
-  t.is(said.exit, 0)
+  const invite = await writeInvite(t)
+  const result = await node(['join', joinOf(network), '--invite', invite, '--home', second])
+  t.is(result.exit, 0)
   t.is((await configOf(second)).invite, invite)
 })
 
 test('an invite of another network, and one given twice, are refused', async (t) => {
   const home = await t.tmp()
-  const invite = await inviteAt(t)
+  const invite = await writeInvite(t)
   const wrong = await node(['join', joinOf(other), '--invite', invite, '--home', home, '--json'])
   t.alike([wrong.exit, wrong.final?.code], [11, 'WRONG_NETWORK'])
   const twice = await node(['join', invite, '--invite', invite, '--home', home, '--json'])
@@ -88,33 +88,33 @@ test('an invite of another network, and one given twice, are refused', async (t)
 
 test('a slot the invite does not have is refused before anything is written', async (t) => {
   const home = await t.tmp()
-  const said = await node(['join', await inviteAt(t), '--slot', '20', '--home', home, '--json'])
-  t.is(said.exit, 2)
-  t.is(said.final?.message, 'slot 20 is outside the invite, which has 20')
-  t.is(said.final?.hint, 'choose a slot from 0 to 19')
+  const result = await node(['join', await writeInvite(t), '--slot', '20', '--home', home, '--json'])
+  t.is(result.exit, 2)
+  t.is(result.final?.message, 'slot 20 is outside the invite, which has 20')
+  t.is(result.final?.hint, 'choose a slot from 0 to 19')
   t.alike(await readdir(home), [])
 })
 
-test('an invite that is over, changed, or no invite at all is refused by code', async (t) => {
+test('an expired, forged or malformed invite is rejected', async (t) => {
   const home = await t.tmp()
-  const over = await node([
+  const expired = await node([
     'join',
-    await inviteAt(t, { notAfterMs: 2_000 }),
+    await writeInvite(t, { notAfterMs: 2_000 }),
     '--home',
     home,
     '--json'
   ])
-  t.alike([over.exit, over.final?.code], [16, 'NOT_ELIGIBLE'])
-  t.is(over.final?.message, 'the invite has expired')
-  t.ok(over.final?.hint?.includes('ota-publish invite'))
-  const strange = await node([
+  t.alike([expired.exit, expired.final?.code], [16, 'NOT_ELIGIBLE'])
+  t.is(expired.final?.message, 'the invite has expired')
+  t.ok(expired.final?.hint?.includes('ota-publish invite'))
+  const forged = await node([
     'join',
-    await inviteAt(t, { enrol: keyOf(5) }),
+    await writeInvite(t, { enrol: keyOf(5) }),
     '--home',
     home,
     '--json'
   ])
-  t.alike([strange.exit, strange.final?.code], [11, 'BAD_SIGNATURE'])
+  t.alike([forged.exit, forged.final?.code], [11, 'BAD_SIGNATURE'])
   const path = join(await t.tmp(), 'note.txt')
   await writeFile(path, 'no invite\n')
   const none = await node(['join', path, '--home', home, '--json'])
@@ -124,33 +124,33 @@ test('an invite that is over, changed, or no invite at all is refused by code', 
   t.alike(await readdir(home), [])
 })
 
-test('a home joins one network: a second one is sent to a home of its own', async (t) => {
+test('a home cannot join a second network', async (t) => {
   const home = await t.tmp()
   await node(['join', joinOf(network), '--home', home])
   const before = await readFile(join(home, 'ota-node.toml'), 'utf8')
-  const said = await node(['join', joinOf(other), '--home', home, '--json'])
-  t.alike([said.exit, said.final?.code], [2, 'CONFIG_INVALID'])
-  t.ok(said.final?.hint?.includes('a home of its own'))
+  const result = await node(['join', joinOf(other), '--home', home, '--json'])
+  t.alike([result.exit, result.final?.code], [2, 'CONFIG_INVALID'])
+  t.ok(result.final?.hint?.includes('a home of its own'))
   t.is(await readFile(join(home, 'ota-node.toml'), 'utf8'), before)
-  const kept = await t.tmp()
-  await mkdir(join(kept, 'trusted'))
-  await writeFile(join(kept, 'trusted', toName(network.id)), wire(network.first))
-  const held = await node(['join', joinOf(other), '--home', kept, '--json'])
-  t.alike([held.exit, held.final?.code], [2, 'CONFIG_INVALID'], 'also by its statements alone')
-  t.is((await node(['join', joinOf(network), '--home', kept])).exit, 0)
+  const usedHome = await t.tmp()
+  await mkdir(join(usedHome, 'trusted'))
+  await writeFile(join(usedHome, 'trusted', toName(network.id)), wire(network.first))
+  const conflict = await node(['join', joinOf(other), '--home', usedHome, '--json'])
+  t.alike([conflict.exit, conflict.final?.code], [2, 'CONFIG_INVALID'], 'detected from stored statements')
+  t.is((await node(['join', joinOf(network), '--home', usedHome])).exit, 0)
 })
 
-test('what a config lacks of what is asked for is named, and nothing is overwritten', async (t) => {
+test('settings missing from an existing config are reported, not written', async (t) => {
   const home = await t.tmp()
   const file = join(home, 'ota-node.toml')
   const text = `network = "${toName(network.id)}"\nlevel = "stage"\n`
   await writeFile(file, text)
-  const invite = await inviteAt(t)
-  const said = await node(['join', invite, '--slot', '1', '--home', home, '--json'])
-  t.is(said.final?.code, 'CONFIG_INVALID')
-  t.ok(said.final?.message?.includes(`invite = "${invite}"`))
-  const point = await node(['join', joinOf(network), '--home', home, '--json'])
-  t.ok(point.final?.message?.includes(`network = "${joinOf(network)}"`), 'a checkpoint is worth it')
+  const invite = await writeInvite(t)
+  const result = await node(['join', invite, '--slot', '1', '--home', home, '--json'])
+  t.is(result.final?.code, 'CONFIG_INVALID')
+  t.ok(result.final?.message?.includes(`invite = "${invite}"`))
+  const withCheckpoint = await node(['join', joinOf(network), '--home', home, '--json'])
+  t.ok(withCheckpoint.final?.message?.includes(`network = "${joinOf(network)}"`), 'the checkpoint is suggested')
   t.is((await node(['join', toName(network.id), '--home', home])).exit, 0)
   t.is(await readFile(file, 'utf8'), text)
   await writeFile(file, 'level = "stage"\n')
@@ -158,12 +158,12 @@ test('what a config lacks of what is asked for is named, and nothing is overwrit
   t.ok(bare.final?.message?.endsWith('names no network'))
 })
 
-test('a dry run says what it would do, with the same refusals, and does nothing', async (t) => {
+test('a dry run validates its input and writes nothing', async (t) => {
   const home = join(await t.tmp(), 'home')
-  const said = await node(['join', await inviteAt(t), '--home', home, '--dry-run'])
-  t.is(said.exit, 0)
-  t.ok(said.stdout.startsWith('would write '))
-  const slot = await node(['join', await inviteAt(t), '--slot', '99', '--home', home, '--dry-run'])
+  const result = await node(['join', await writeInvite(t), '--home', home, '--dry-run'])
+  t.is(result.exit, 0)
+  t.ok(result.stdout.startsWith('would write '))
+  const slot = await node(['join', await writeInvite(t), '--slot', '99', '--home', home, '--dry-run'])
   t.is(slot.exit, 2)
   t.alike(await readdir(join(home, '..')), [])
 })

@@ -1,5 +1,5 @@
-// The local interface of a daemon over a real unix socket: who asks gets an answer or a coded
-// error, never a hang-up without a word.
+// Tests the daemon's control API over a real Unix socket. Every request gets a response or a coded
+// error.
 import { once } from 'node:events'
 import { stat, writeFile } from 'node:fs/promises'
 import { request, type IncomingMessage } from 'node:http'
@@ -13,13 +13,13 @@ import { ControlServer } from '../../lib/control/server.ts'
 
 type Listener = (event: string, facts: Facts) => void
 
-/** A node that remembers what it was asked. */
+/** A node that records the calls it receives. */
 class FakeNode implements Controlled {
   readonly asked: unknown[] = []
   readonly listeners = new Set<Listener>()
-  /** Called when a listener has left. */
+  /** Called when a listener unsubscribes. */
   left: () => void = () => {}
-  /** What the next answer is, or throws. */
+  /** Produces the next response, or throws. */
   answer: () => object = () => ({ message: 'done' })
 
   status(): Promise<object> {
@@ -34,8 +34,8 @@ class FakeNode implements Controlled {
     return this.#reply(['trust'])
   }
 
-  command(word: string, args: Readonly<Record<string, string>>): Promise<object> {
-    return this.#reply(['command', word, args])
+  command(name: string, args: Readonly<Record<string, string>>): Promise<object> {
+    return this.#reply(['command', name, args])
   }
 
   onEvent(fn: Listener): () => void {
@@ -46,13 +46,13 @@ class FakeNode implements Controlled {
     }
   }
 
-  async #reply(asked: unknown): Promise<object> {
-    this.asked.push(asked)
+  async #reply(call: unknown): Promise<object> {
+    this.asked.push(call)
     return await Promise.resolve(this.answer())
   }
 }
 
-async function daemon(t: TestContext): Promise<{ node: FakeNode; socket: string }> {
+async function startServer(t: TestContext): Promise<{ node: FakeNode; socket: string }> {
   const socket = join(await t.tmp(), 'ctl.sock')
   const node = new FakeNode()
   const server = new ControlServer(node, socket)
@@ -61,18 +61,18 @@ async function daemon(t: TestContext): Promise<{ node: FakeNode; socket: string 
   return { node, socket }
 }
 
-async function refusal(socket: string, call: Call): Promise<OtaError> {
+async function expectError(socket: string, call: Call): Promise<OtaError> {
   try {
     await callDaemon(socket, call)
   } catch (error) {
     if (isOtaError(error)) return error
     throw error
   }
-  throw new Error('it was answered')
+  throw new Error('expected the call to fail')
 }
 
-/** A request as any program might send it; the head of the answer has come. */
-async function ask(
+/** Sends a raw HTTP request and resolves when the response headers arrive. */
+async function rawRequest(
   socket: string,
   { method, path, body }: { method: string; path: string; body?: string }
 ): Promise<IncomingMessage> {
@@ -82,19 +82,19 @@ async function ask(
   return response.setEncoding('utf8')
 }
 
-async function textOf(response: IncomingMessage): Promise<string> {
+async function readBody(response: IncomingMessage): Promise<string> {
   let text = ''
   for await (const part of response) text += String(part)
   return text
 }
 
-async function codeOf(response: IncomingMessage): Promise<unknown> {
-  const { code } = JSON.parse(await textOf(response)) as { readonly code: unknown }
+async function readErrorCode(response: IncomingMessage): Promise<unknown> {
+  const { code } = JSON.parse(await readBody(response)) as { readonly code: unknown }
   return code
 }
 
-test('status, why and an operator’s word reach the node and come back as JSON', async (t) => {
-  const { node, socket } = await daemon(t)
+test('queries and commands reach the node and return JSON', async (t) => {
+  const { node, socket } = await startServer(t)
   node.answer = () => ({ state: 'idle', peers: 2 })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { state: 'idle', peers: 2 })
   await callDaemon(socket, { method: 'GET', path: '/trust' })
@@ -113,56 +113,56 @@ test('status, why and an operator’s word reach the node and come back as JSON'
   ])
 })
 
-test('long answers in any script arrive whole', async (t) => {
-  const { node, socket } = await daemon(t)
+test('long multi-byte responses arrive intact', async (t) => {
+  const { node, socket } = await startServer(t)
   const label = 'größe ✓ 版本 '.repeat(20_000)
   node.answer = () => ({ label })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { label })
 })
 
-test('a refusal comes with its code, its sentence, its hint and its exit number', async (t) => {
-  const { node, socket } = await daemon(t)
+test('an error keeps its code, message, hint and exit code', async (t) => {
+  const { node, socket } = await startServer(t)
   node.answer = () => {
     throw new OtaError('ROLLBACK_REFUSED', 'the way is closed', { hint: 'see: ota-node status' })
   }
-  const error = await refusal(socket, { method: 'POST', path: '/command/rollback' })
+  const error = await expectError(socket, { method: 'POST', path: '/command/rollback' })
   t.alike([error.code, error.message], ['ROLLBACK_REFUSED', 'the way is closed'])
   t.alike([error.hint, error.exit], ['see: ota-node status', 14])
 })
 
-test('a fault of our own is told as one, and the daemon goes on answering', async (t) => {
-  const { node, socket } = await daemon(t)
+test('an unexpected exception is INTERNAL, and the daemon keeps serving', async (t) => {
+  const { node, socket } = await startServer(t)
   node.answer = () => {
     throw new TypeError('x is not a function')
   }
-  const error = await refusal(socket, { method: 'GET', path: '/status' })
+  const error = await expectError(socket, { method: 'GET', path: '/status' })
   t.alike([error.code, error.message], ['INTERNAL', 'x is not a function'])
   node.answer = () => ({ fine: true })
   t.alike(await callDaemon(socket, { method: 'GET', path: '/status' }), { fine: true })
 })
 
-test('a daemon that has just lost its launcher is as good as none', async (t) => {
-  const { node, socket } = await daemon(t)
+test('a daemon that lost its launcher reports NO_PEERS', async (t) => {
+  const { node, socket } = await startServer(t)
   node.answer = () => {
     throw Object.assign(new Error('the launcher is gone'), { errno: 'EPIPE' })
   }
-  t.is((await refusal(socket, { method: 'GET', path: '/status' })).code, 'NO_PEERS')
+  t.is((await expectError(socket, { method: 'GET', path: '/status' })).code, 'NO_PEERS')
 })
 
-test('no daemon, or one that was killed, is NO_PEERS with the way to start one', async (t) => {
+test('a missing or stale socket is NO_PEERS, with a hint to start the daemon', async (t) => {
   const folder = await t.tmp()
   const left = join(folder, 'left.sock')
   await writeFile(left, '')
   for (const socket of [join(folder, 'none.sock'), left]) {
-    const error = await refusal(socket, { method: 'GET', path: '/status' })
+    const error = await expectError(socket, { method: 'GET', path: '/status' })
     t.is(error.code, 'NO_PEERS')
     t.ok(error.message.includes(socket))
     t.is(error.hint, 'start it with: ota-node run --home DIR')
   }
 })
 
-test('another method or another room is a misuse, and nothing is done', async (t) => {
-  const { node, socket } = await daemon(t)
+test('a wrong method or path is a usage error and does not reach the node', async (t) => {
+  const { node, socket } = await startServer(t)
   const wrong = [
     ['GET', '/command/hold'],
     ['POST', '/status'],
@@ -176,40 +176,40 @@ test('another method or another room is a misuse, and nothing is done', async (t
     ['GET', '/why/%E0%A4%A']
   ] as const
   for (const [method, path] of wrong) {
-    const response = await ask(socket, { method, path })
+    const response = await rawRequest(socket, { method, path })
     t.is(response.statusCode, 409)
-    t.is(await codeOf(response), 'USAGE', `${method} ${path}`)
+    t.is(await readErrorCode(response), 'USAGE', `${method} ${path}`)
   }
   t.alike(node.asked, [])
 })
 
-test('a name is one name, whatever stands in it', async (t) => {
-  const { node, socket } = await daemon(t)
+test('special characters in a release name do not affect routing', async (t) => {
+  const { node, socket } = await startServer(t)
   const name = 'a b/../status?x#y'
   await callDaemon(socket, { method: 'GET', path: `/why/${encodeURIComponent(name)}` })
   t.alike(node.asked, [['why', name]])
 })
 
-test('a command that is too long is refused by code, and read no further', async (t) => {
-  const { node, socket } = await daemon(t)
+test('an oversized command is rejected with OVER_LIMIT', async (t) => {
+  const { node, socket } = await startServer(t)
   const fits = 'x'.repeat(socketLineBytesMax - 14)
   await callDaemon(socket, { method: 'POST', path: '/command/apply', args: { release: fits } })
   t.is(node.asked.length, 1)
   for (const release of [`${fits}x`, '✓'.repeat(socketLineBytesMax / 3), 'x'.repeat(1_000_000)]) {
     const call: Call = { method: 'POST', path: '/command/apply', args: { release } }
-    t.is((await refusal(socket, call)).code, 'OVER_LIMIT')
+    t.is((await expectError(socket, call)).code, 'OVER_LIMIT')
   }
-  t.is(node.asked.length, 1, 'nothing of it reached the node')
+  t.is(node.asked.length, 1, 'no oversized command reached the node')
   await callDaemon(socket, { method: 'GET', path: '/status' })
 })
 
-test('the arguments of a command are texts; what is no JSON is a misuse', async (t) => {
-  const { node, socket } = await daemon(t)
+test('non-string arguments are dropped, and invalid JSON is a usage error', async (t) => {
+  const { node, socket } = await startServer(t)
   const path = '/command/apply'
-  const broken = await ask(socket, { method: 'POST', path, body: '{"release":' })
-  t.is(await codeOf(broken), 'USAGE')
+  const broken = await rawRequest(socket, { method: 'POST', path, body: '{"release":' })
+  t.is(await readErrorCode(broken), 'USAGE')
   for (const body of ['null', '7', '"text"', '{"release":7,"deep":{"a":"b"},"ok":"yes"}']) {
-    await textOf(await ask(socket, { method: 'POST', path, body }))
+    await readBody(await rawRequest(socket, { method: 'POST', path, body }))
   }
   t.alike(node.asked, [
     ['command', 'apply', {}],
@@ -219,27 +219,27 @@ test('the arguments of a command are texts; what is no JSON is a misuse', async 
   ])
 })
 
-test('events are told as they happen, to every reader, until the reader leaves', async (t) => {
-  const { node, socket } = await daemon(t)
-  const one = await ask(socket, { method: 'GET', path: '/events' })
-  const two = await ask(socket, { method: 'GET', path: '/events' })
-  t.is(one.headers['content-type'], 'text/event-stream')
+test('events are streamed to every client until it disconnects', async (t) => {
+  const { node, socket } = await startServer(t)
+  const first = await rawRequest(socket, { method: 'GET', path: '/events' })
+  const second = await rawRequest(socket, { method: 'GET', path: '/events' })
+  t.is(first.headers['content-type'], 'text/event-stream')
   t.is(node.listeners.size, 2)
-  const heard = [once(one, 'data'), once(two, 'data')]
+  const received = [once(first, 'data'), once(second, 'data')]
   for (const fn of node.listeners) fn('halted', { release: 'gdear5yo', note: 'a\nb' })
   const expected = 'event: halted\ndata: {"release":"gdear5yo","note":"a\\nb"}\n\n'
-  t.alike(await Promise.all(heard), [[expected], [expected]], 'a line end cannot forge an event')
+  t.alike(await Promise.all(received), [[expected], [expected]], 'a newline cannot forge an event')
   const [left] = [...node.listeners]
-  const gone = new Promise<void>((resolve) => {
+  const unsubscribed = new Promise<void>((resolve) => {
     node.left = resolve
   })
-  one.destroy()
-  await gone
+  first.destroy()
+  await unsubscribed
   t.absent(node.listeners.has(left!))
   t.is(node.listeners.size, 1)
 })
 
-test('the socket is for its owner only, replaces one that was left, and closes', async (t) => {
+test('the socket is owner-only, replaces a stale file, and closes cleanly', async (t) => {
   const socket = join(await t.tmp(), 'ctl.sock')
   await writeFile(socket, 'left by a daemon that was killed')
   const node = new FakeNode()
@@ -247,12 +247,12 @@ test('the socket is for its owner only, replaces one that was left, and closes',
   await server.ready()
   const { mode } = await stat(socket)
   t.is(mode & 0o777, 0o600)
-  const events = await ask(socket, { method: 'GET', path: '/events' })
-  const cut = new Promise<void>((resolve) => events.on('close', () => resolve()))
+  const events = await rawRequest(socket, { method: 'GET', path: '/events' })
+  const closed = new Promise<void>((resolve) => events.on('close', () => resolve()))
   events.on('error', () => undefined)
   await server.close()
   await server.close()
-  await cut
-  t.is(node.listeners.size, 0, 'nobody is told any more')
-  t.is((await refusal(socket, { method: 'GET', path: '/status' })).code, 'NO_PEERS')
+  await closed
+  t.is(node.listeners.size, 0, 'all listeners are removed')
+  t.is((await expectError(socket, { method: 'GET', path: '/status' })).code, 'NO_PEERS')
 })

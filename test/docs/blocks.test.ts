@@ -1,5 +1,4 @@
-// What the pages show without running it: commands and flags there are, files that are valid, code
-// that compiles against the package.
+// Statically checks the documentation's examples: commands, flags, JSON files and TypeScript.
 import { readdirSync, readFileSync } from 'node:fs'
 import test from 'brittle'
 import { fromText } from '../../lib/base/bytes.ts'
@@ -17,53 +16,53 @@ const programs = new Map(
   [nodeProgram(), publishProgram()].map((program) => [program.name, program] as const)
 )
 
-/** What is wrong with a command line of a page, or null. */
-function faultOf(program: Program, line: string): string | null {
+/** Returns the problem with a documented command line, or null. */
+function checkCommandLine(program: Program, line: string): string | null {
   const [first = '', second = ''] = line.split(' ')
   const aliases = Object.keys(program.aliases ?? {})
   const isNamed = (name: string): boolean =>
-    program.commands.some((one) => one.name === name) || aliases.includes(name)
+    program.commands.some((command) => command.name === name) || aliases.includes(name)
   const name = [`${first} ${second}`, first].find(isNamed)
-  // `help`, `version`, and a family of commands that is named as one: `keys`, `quarantine`.
-  const isFamily = program.commands.some((one) => one.name.startsWith(`${first} `))
+  // Also accept `help`, `version` and command groups such as `keys`.
+  const isGroup = program.commands.some((command) => command.name.startsWith(`${first} `))
   if (name === undefined) {
-    return ['help', 'version'].includes(first) || isFamily ? null : `no command ${first}`
+    return ['help', 'version'].includes(first) || isGroup ? null : `no command ${first}`
   }
-  const flags = program.commands.find((one) => one.name === name)?.flags
+  const flags = program.commands.find((command) => command.name === name)?.flags
   if (flags === undefined) return null
   const known = new Set([...Object.keys(flags), ...Object.keys(COMMON)])
-  const strange = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(([, flag = '']) => !known.has(flag))
-  return strange === undefined ? null : `${name} has no flag --${strange[1]}`
+  const unknownFlag = [...line.matchAll(/ --([a-z][a-z-]*)/g)].find(([, flag = '']) => !known.has(flag))
+  return unknownFlag === undefined ? null : `${name} has no flag --${unknownFlag[1]}`
 }
 
-test('every command and flag that a page names is there', (t) => {
-  let looked = 0
+test('every documented command and flag exists', (t) => {
+  let checked = 0
   for (const page of pages) {
     const text = readFileSync(page, 'utf8').replaceAll('\\\n', ' ')
     for (const match of text.matchAll(/\b(ota-node|ota-publish) ([a-z][^`\n|&;]*)/g)) {
       const program = programs.get(match[1] ?? '')
-      // Prose goes on after the name of a program; a command stands in code.
+      // Skip program names that appear in prose.
       const before = text.slice(text.lastIndexOf('\n', match.index) + 1, match.index)
       const isCode = /(?:^|[`$] ?|\w\$ |npx )$/.test(before)
       if (program === undefined || !isCode) continue
-      looked += 1
-      const fault = faultOf(program, match[2] ?? '')
-      if (fault !== null) t.fail(`${page}: ${match[0]}: ${fault}`)
+      checked += 1
+      const problem = checkCommandLine(program, match[2] ?? '')
+      if (problem !== null) t.fail(`${page}: ${match[0]}: ${problem}`)
     }
   }
-  t.comment(`checked ${looked} commands on ${pages.length} pages`)
-  t.ok(looked >= 80, `${looked} commands, at least 80`)
+  t.comment(`checked ${checked} commands on ${pages.length} pages`)
+  t.ok(checked >= 80, `${checked} commands, at least 80`)
 })
 
-test('the guard sees a command and a flag that there is not', (t) => {
+test('the check detects an unknown command or flag', (t) => {
   const program = publishProgram()
-  t.is(faultOf(program, 'frobnicate all'), 'no command frobnicate')
-  t.is(faultOf(program, 'pack site --colour red'), 'pack has no flag --colour')
-  t.is(faultOf(program, 'pack site --json'), null)
+  t.is(checkCommandLine(program, 'frobnicate all'), 'no command frobnicate')
+  t.is(checkCommandLine(program, 'pack site --colour red'), 'pack has no flag --colour')
+  t.is(checkCommandLine(program, 'pack site --json'), null)
 })
 
-test('every ota.json and every plan on a page is valid', (t) => {
-  let looked = 0
+test('every documented ota.json and plan is valid', (t) => {
+  let checked = 0
   for (const page of pages) {
     for (const part of readPage(page)) {
       if (part.tag !== 'block' || part.language !== 'json') continue
@@ -71,16 +70,16 @@ test('every ota.json and every plan on a page is valid', (t) => {
       if ('ota' in value) decodeOtaJson(fromText(part.text))
       else if ('policy' in value) readPolicyFile(value, { nodes: 5_000 })
       else continue
-      looked += 1
+      checked += 1
     }
   }
-  t.ok(looked >= 4, `${looked} files, at least 4`)
+  t.ok(checked >= 4, `${checked} files, at least 4`)
 })
 
-test('the code of the pages compiles against the package', async (t) => {
+test('documented code compiles against the package', async (t) => {
   const folder = await t.tmp()
   install(folder)
-  let looked = 0
+  let checked = 0
   for (const page of ['README.md', 'docs/embed.md']) {
     for (const part of readPage(page)) {
       if (part.tag !== 'block' || !part.text.includes("from 'upswell'")) continue
@@ -89,8 +88,8 @@ test('the code of the pages compiles against the package', async (t) => {
         `declare const console: { log(...all: unknown[]): void }\n${part.text}`
       )
       t.is(output, '', `${page}: ${part.text.split('\n')[2]}`)
-      looked += 1
+      checked += 1
     }
   }
-  t.ok(looked >= 3, `${looked} blocks, at least 3`)
+  t.ok(checked >= 3, `${checked} blocks, at least 3`)
 })

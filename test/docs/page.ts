@@ -1,6 +1,7 @@
+/** Extracts runnable examples from Markdown pages. */
 import { readFileSync } from 'node:fs'
 
-/** A command of a page and what the page says it answers; `by` is who types it, where one does. */
+/** A documented command and its expected output. `by` is the user in the prompt, if any. */
 export interface Shown {
   readonly tag: 'shown'
   readonly by: string
@@ -8,14 +9,14 @@ export interface Shown {
   readonly expected: string
 }
 
-/** A fenced block, whole: its language and its text. */
+/** A fenced code block. */
 export interface Block {
   readonly tag: 'block'
   readonly language: string
   readonly text: string
 }
 
-/** `# ben sends ben.card to ana`: files that change hands between commands. */
+/** A file transfer between commands, written `# ben sends ben.card to ana`. */
 export interface Sent {
   readonly tag: 'sent'
   readonly from: string
@@ -26,8 +27,8 @@ export interface Sent {
 export type Part = Shown | Block | Sent
 
 /**
- * What a page shows, in its order, up to the heading `before`: consoles line by line, other blocks
- * whole.
+ * Returns a page's examples in order, up to the heading `before`. Console blocks are split into
+ * commands.
  */
 export function readPage(path: string, before: string | null = null): readonly Part[] {
   const page = readFileSync(path, 'utf8')
@@ -39,7 +40,7 @@ export function readPage(path: string, before: string | null = null): readonly P
   )
 }
 
-/** Commands begin with `$ ` or `NAME$ `; the lines below one are its answer. */
+/** Commands start with `$ ` or `NAME$ ` and are followed by their output. */
 function readConsole(text: string): readonly Part[] {
   const parts: Part[] = []
   for (const line of text.trimEnd().split('\n')) {
@@ -48,7 +49,7 @@ function readConsole(text: string): readonly Part[] {
     const last = parts.at(-1)
     if (command !== undefined) parts.push({ tag: 'shown', by, command, expected: '' })
     else if (from !== undefined) {
-      parts.push({ tag: 'sent', from, names: listed(names), to: listed(to) })
+      parts.push({ tag: 'sent', from, names: splitList(names), to: splitList(to) })
     } else if (last?.tag === 'shown') {
       parts[parts.length - 1] = { ...last, expected: `${last.expected}${line}\n` }
     }
@@ -56,16 +57,16 @@ function readConsole(text: string): readonly Part[] {
   return parts
 }
 
-function listed(text: string): readonly string[] {
+function splitList(text: string): readonly string[] {
   return text.split(/, | and /)
 }
 
-/** Whether an answer is what the page shows; `…` is anything, at the end of the line too. */
-export function isShown(answer: string, shown: string): boolean {
-  const pattern = shown
+/** Whether the output matches the documented text, in which `…` is a wildcard. */
+export function isShown(actual: string, expected: string): boolean {
+  const pattern = expected
     .trimEnd()
     .split('…')
     .map((part) => part.replaceAll(/[.*+?^${}()|[\]\\]/g, '\\$&'))
     .join('[\\s\\S]*?')
-  return new RegExp(`^${pattern}$`).test(answer.trimEnd())
+  return new RegExp(`^${pattern}$`).test(actual.trimEnd())
 }

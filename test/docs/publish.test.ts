@@ -1,5 +1,5 @@
-// The page for three people: each command is typed in a folder of its own, and what they send each
-// other are the files that the page names.
+// Runs docs/publish.md as three signers in separate folders, who exchange only the files the page
+// names.
 import { cpSync } from 'node:fs'
 import test from 'brittle'
 import { Holders, seen } from '../cli/holders.ts'
@@ -8,22 +8,22 @@ import { isShown, readPage } from './page.ts'
 
 stretchLess()
 
-test('three people publish as the page says', { timeout: 240_000 }, async (t) => {
-  const desk = new Holders(await t.tmp(), 'none')
-  for (const who of ['ana', 'ben', 'cem']) {
-    desk.join(who)
-    cpSync('fixtures/apps/good', `${desk.folder(who)}/site`, { recursive: true })
+test('the commands in docs/publish.md give the documented output', { timeout: 240_000 }, async (t) => {
+  const signers = new Holders(await t.tmp(), 'none')
+  for (const signer of ['ana', 'ben', 'cem']) {
+    signers.join(signer)
+    cpSync('fixtures/apps/good', `${signers.folder(signer)}/site`, { recursive: true })
   }
-  let run = 0
+  let count = 0
   for (const part of readPage('docs/publish.md')) {
-    if (part.tag === 'sent') desk.send(part.from, part.to, ...part.names)
+    if (part.tag === 'sent') signers.send(part.from, part.to, ...part.names)
     if (part.tag !== 'shown') continue
-    const ended = await desk.type(part.by, part.command.replace('ota-publish ', ''))
-    const answer = seen(ended).join('\n')
-    const ok = isShown(answer, part.expected)
-    if (!ok || process.env['SHOW'] !== undefined) t.comment(`${part.command}\n${answer}`)
+    const result = await signers.type(part.by, part.command.replace('ota-publish ', ''))
+    const output = seen(result).join('\n')
+    const ok = isShown(output, part.expected)
+    if (!ok || process.env['SHOW'] !== undefined) t.comment(`${part.command}\n${output}`)
     t.ok(ok, part.command)
-    run += 1
+    count += 1
   }
-  t.ok(run >= 25, `${run} commands were run`)
+  t.ok(count >= 25, `${count} commands were run`)
 })

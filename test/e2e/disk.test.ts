@@ -1,5 +1,5 @@
-// A node whose disk is full when a release comes: the fleet goes on, the node does once there
-// is space, in the same process.
+// One node's disk is full when a release arrives. The other nodes upgrade, and it follows without a
+// restart once space is freed.
 import test, { type TestContext } from 'brittle'
 import { execFileSync } from 'node:child_process'
 import { readFile, rm, writeFile } from 'node:fs/promises'
@@ -20,8 +20,8 @@ import {
 } from './world.ts'
 import { skipTest } from '../tools/skip.ts'
 
-/** A disk of its own for the home of a node; false where none can be mounted. */
-async function ownDisk(t: TestContext, { fleet }: World, member: Member): Promise<boolean> {
+/** Mounts a tmpfs over a node's home. Returns false if mounting is not possible. */
+async function mountTmpfs(t: TestContext, { fleet }: World, member: Member): Promise<boolean> {
   const { home } = member
   const config = await readFile(join(home, 'ota-node.toml'))
   try {
@@ -31,15 +31,15 @@ async function ownDisk(t: TestContext, { fleet }: World, member: Member): Promis
   } catch {
     return false
   }
-  const away = (): void => {
+  const unmount = (): void => {
     execFileSync('umount', ['-l', home])
   }
-  process.prependOnceListener('exit', away)
+  process.prependOnceListener('exit', unmount)
   t.teardown(
     async () => {
       await fleet.stopOne(member)
-      process.off('exit', away)
-      away()
+      process.off('exit', unmount)
+      unmount()
     },
     { order: 8 }
   )
@@ -47,49 +47,49 @@ async function ownDisk(t: TestContext, { fleet }: World, member: Member): Promis
   return true
 }
 
-async function fill(member: Member, leave: number): Promise<string> {
+async function fill(member: Member, leaveBytes: number): Promise<string> {
   const file = join(member.home, 'filler')
   const free = await realDisk().freeBytes(member.home)
-  await writeFile(file, new Uint8Array(free - leave))
+  await writeFile(file, new Uint8Array(free - leaveBytes))
   return file
 }
 
 test(
-  'S75 a full disk is named, keeps what runs, and is no matter any more once there is space',
+  'S75 a node with a full disk reports it, keeps serving, and upgrades once space is freed',
   { timeout: 240_000 },
   async (t) => {
     const world = await openWorld(t, 3)
     const { ceremony, fleet } = world
     const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
-    const poor = fleet.members[0]!
+    const fullNode = fleet.members[0]!
     const rest = fleet.members.slice(1)
-    if (!(await ownDisk(t, world, poor))) {
-      skipTest(t, 'no disk can be mounted here')
+    if (!(await mountTmpfs(t, world, fullNode))) {
+      skipTest(t, 'cannot mount a tmpfs')
       return
     }
-    const ahead = join(world.root, 'ahead')
-    const later = new URL('./later.js', import.meta.url).href
-    const env = { NODE_OPTIONS: `--import ${later}`, OTA_TEST_AHEAD: ahead }
+    const offsetFile = join(world.root, 'ahead')
+    const preload = new URL('./later.js', import.meta.url).href
+    const env = { NODE_OPTIONS: `--import ${preload}`, OTA_TEST_AHEAD: offsetFile }
     await installFirst(world, first, rest)
-    fleet.start(poor, env)
-    await until(fleet, 'first install', () => isSettled(first)(poor))
-    const { daemon } = poor.status!.pids
-    const app = poor.status!.app!.pid
+    fleet.start(fullNode, env)
+    await until(fleet, 'first install', () => isSettled(first)(fullNode))
+    const { daemon } = fullNode.status!.pids
+    const app = fullNode.status!.app!.pid
 
-    const filler = await fill(poor, 20 * MIB)
+    const filler = await fill(fullNode, 20 * MIB)
     await ceremony.release(second, { plan, seeds: 2 })
     seed(world)
-    const holds = (): boolean => poor.status?.quarantine.some(({ why }) => why === 'host') === true
-    await until(fleet, 'the full disk to be told', holds, 120_000)
-    await until(fleet, 'the others', () => rest.every(runs(second)), 120_000)
-    t.ok(isSettled(first)(poor), 'it runs what it ran')
-    t.is(poor.status?.app?.pid, app)
-    t.is(poor.status?.quarantine[0]?.code, 'NO_SPACE', 'and says why')
+    const isQuarantined = (): boolean => fullNode.status?.quarantine.some(({ why }) => why === 'host') === true
+    await until(fleet, 'the full-disk report', isQuarantined, 120_000)
+    await until(fleet, 'the upgrade of the other nodes', () => rest.every(runs(second)), 120_000)
+    t.ok(isSettled(first)(fullNode), 'the old version still runs')
+    t.is(fullNode.status?.app?.pid, app)
+    t.is(fullNode.status?.quarantine[0]?.code, 'NO_SPACE', 'status gives the cause')
 
     await rm(filler)
-    await writeFile(ahead, String(31 * MINUTE))
-    await until(fleet, 'the upgrade after all', () => isSettled(second)(poor), 120_000)
-    t.is(poor.status?.pids.daemon, daemon, 'in the same process')
-    t.is(poor.status?.app?.restarts, 0)
+    await writeFile(offsetFile, String(31 * MINUTE))
+    await until(fleet, 'the retried upgrade', () => isSettled(second)(fullNode), 120_000)
+    t.is(fullNode.status?.pids.daemon, daemon, 'in the same process')
+    t.is(fullNode.status?.app?.restarts, 0)
   }
 )

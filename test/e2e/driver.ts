@@ -1,3 +1,4 @@
+/** Child process that downloads and installs a release, and kills itself at a chosen point. */
 import { writeSync } from 'node:fs'
 import { connect, type Socket } from 'node:net'
 import Corestore from 'corestore'
@@ -15,7 +16,7 @@ import { workAside } from '../../lib/host/work/aside.ts'
 import { Home } from '../../lib/host/files/home.ts'
 import type { Artifact, CoreRef } from '../../lib/records/authority/release.ts'
 
-/** What a node that may die is to do: fetch, place, make its core whole. */
+/** The release to download, install and rebuild the core for. */
 export interface Deed {
   readonly home: string
   readonly port: number
@@ -23,14 +24,14 @@ export interface Deed {
   readonly artifact: Artifact
   readonly bases: readonly LocalTree[]
   readonly others: readonly Artifact[]
-  /** Whether the work on trees lies in a thread, whose calls of the disk are its own. */
+  /** Whether tree work runs in a worker thread, whose disk calls are not counted. */
   readonly aside: boolean
-  /** Dies before or after that call of the disk, or once it holds so many blocks. */
+  /** When to die: before or after the nth disk call, or after a number of blocks. */
   readonly dies:
     { readonly call: number; readonly after: boolean } | { readonly blocks: number } | null
 }
 
-/** What it says, each line written before anything else is done. */
+/** Progress lines, written synchronously to stdout. */
 export type Said =
   | { readonly tag: 'held'; readonly tree: readonly number[]; readonly patch: readonly number[] }
   | { readonly tag: 'phase'; readonly phase: 'fetch' | 'place' | 'rebuild' }
@@ -46,25 +47,25 @@ let calls = 0
 let blocks = 0
 let route = ''
 
-function say(said: Said): void {
-  writeSync(1, `${JSON.stringify(said)}\n`)
+function report(message: Said): void {
+  writeSync(1, `${JSON.stringify(message)}\n`)
 }
 
 function die(): void {
   process.kill(process.pid, 'SIGKILL')
 }
 
-/** The disk, which a chosen call of is the last. */
-function mortal(dies: Deed['dies']): Disk {
+/** Wraps the disk to kill the process at the chosen call. */
+function crashingDisk(dies: Deed['dies']): Disk {
   const at = dies !== null && 'call' in dies ? dies : { call: Infinity, after: false }
   return new Proxy(real, {
     get(target, name: keyof Disk) {
-      const deed = target[name] as (...args: unknown[]) => Promise<unknown>
+      const method = target[name] as (...args: unknown[]) => Promise<unknown>
       return async (...args: unknown[]): Promise<unknown> => {
         calls += 1
         const isLast = calls === at.call
         if (isLast && !at.after) die()
-        const result = await deed.apply(target, args)
+        const result = await method.apply(target, args)
         if (isLast) die()
         return result
       }
@@ -72,7 +73,7 @@ function mortal(dies: Deed['dies']): Disk {
   })
 }
 
-async function held(corestore: Corestore, ref: CoreRef | null): Promise<readonly number[]> {
+async function storedBlocks(corestore: Corestore, ref: CoreRef | null): Promise<readonly number[]> {
   if (ref === null) return []
   const core = corestore.get({ key: ref.key, active: false })
   await core.ready()
@@ -82,12 +83,12 @@ async function held(corestore: Corestore, ref: CoreRef | null): Promise<readonly
   return found
 }
 
-/** What hypercore's own stream is beside a duplex. */
+/** The part of hypercore's protocol stream used here. */
 interface Stream extends Socket {
   readonly noiseStream: { on(event: 'error', fn: () => void): void }
 }
 
-async function connected(store: Store, port: number): Promise<void> {
+async function connectStore(store: Store, port: number): Promise<void> {
   const socket = connect(port, '127.0.0.1')
   await new Promise((resolve) => socket.once('connect', resolve))
   const stream = Hypercore.createProtocolStream(true) as Stream
@@ -96,30 +97,30 @@ async function connected(store: Store, port: number): Promise<void> {
   store.replicate(stream)
 }
 
-async function work(deed: Deed): Promise<void> {
-  const { artifact, release, bases, others, dies } = deed
-  const disk = mortal(dies)
-  const storage = Hypercore.defaultStorage(`${deed.home}/cores`, { writeBufferSize: MIB })
+async function runTask(task: Deed): Promise<void> {
+  const { artifact, release, bases, others, dies } = task
+  const disk = crashingDisk(dies)
+  const storage = Hypercore.defaultStorage(`${task.home}/cores`, { writeBufferSize: MIB })
   const corestore = new Corestore(storage)
   await corestore.ready()
   const log = (event: string, facts?: Readonly<Record<string, unknown>>): void => {
     if (event === 'fetched') route = String(facts?.['route'])
   }
-  const where = deed.aside ? workAside(disk, { smallBytes: 0 }) : workHere(disk)
-  const options = { disk, folder: `${deed.home}/store`, corestore, stallMs: 20_000, work: where }
+  const worker = task.aside ? workAside(disk, { smallBytes: 0 }) : workHere(disk)
+  const options = { disk, folder: `${task.home}/store`, corestore, stallMs: 20_000, work: worker }
   const store = new Store(realClock(), realDice(), log, options)
   await store.ready()
   const [tree, patch] = [
-    await held(corestore, artifact.tree),
-    await held(corestore, artifact.patch)
+    await storedBlocks(corestore, artifact.tree),
+    await storedBlocks(corestore, artifact.patch)
   ]
-  say({ tag: 'held', tree, patch })
-  await connected(store, deed.port)
-  const home = new Home(disk, deed.home)
+  report({ tag: 'held', tree, patch })
+  await connectStore(store, task.port)
+  const home = new Home(disk, task.home)
   await home.prepare()
   await home.sweep(1)
   if ((await disk.stat(home.tree(release))) === null) {
-    say({ tag: 'phase', phase: 'fetch' })
+    report({ tag: 'phase', phase: 'fetch' })
     await home.discard(1)
     await store.fetchTree(artifact, {
       into: home.work(1),
@@ -130,19 +131,19 @@ async function work(deed: Deed): Promise<void> {
         if (dies !== null && 'blocks' in dies && blocks >= dies.blocks) die()
       }
     })
-    say({ tag: 'phase', phase: 'place' })
+    report({ tag: 'phase', phase: 'place' })
     await home.place(1, release)
   }
   await home.place(1, release)
   await verifyTree(disk, home.tree(release), artifact)
-  say({ tag: 'phase', phase: 'rebuild' })
+  report({ tag: 'phase', phase: 'rebuild' })
   await store.rebuild(artifact, home.tree(release))
-  say({ tag: 'done', calls, route, blocks })
+  report({ tag: 'done', calls, route, blocks })
   process.exit(0)
 }
 
-process.once('message', (deed: Deed) => {
-  work(deed).catch((error: unknown) => {
+process.once('message', (task: Deed) => {
+  runTask(task).catch((error: unknown) => {
     process.stderr.write(`${error instanceof Error ? error.stack : String(error)}\n`)
     process.exit(1)
   })

@@ -1,4 +1,4 @@
-// Fifty releases, one after the other, through the real store of one node.
+// Checks disk and memory use over fifty consecutive releases in a real store.
 import test from 'brittle'
 import { lstat, readdir, rename } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -19,16 +19,16 @@ import { link, openStore, type TestStore } from '../feed/stores.ts'
 
 const releases = 50
 const packedBytes = 0.75 * MIB
-/** What the storage takes beside the cores, at most. */
-const spareBytes = 10 * MIB
-/** Memory is looked at from here on: caches and code have warmed up. */
-const warm = 10
+/** Allowed storage overhead beyond the cores. */
+const overheadBytes = 10 * MIB
+/** Releases before the memory baseline is taken. */
+const warmupReleases = 10
 
 setFlagsFromString('--expose-gc')
-// Cast: the flag puts the function there.
+// --expose-gc defines this global.
 const collect = runInNewContext('gc') as () => void
 
-/** What no coder makes smaller, so a core is as large as its tree; each version spoils a bit. */
+/** Incompressible data, so a core is as large as its tree. Each version changes a few bytes. */
 function program(version: number): Bytes {
   const bytes = noise(packedBytes, 99)
   for (let v = 1; v <= version; v += 1) {
@@ -37,23 +37,23 @@ function program(version: number): Bytes {
   return bytes
 }
 
-/** A release with a patch from the one before it, and nothing else in its patch core. */
-async function next(top: string, version: number, before: Release | null): Promise<Release> {
+/** Builds a release whose patch core holds only a patch from the previous release. */
+async function buildRelease(root: string, version: number, previous: Release | null): Promise<Release> {
   const files = { app: { exec: program(version) }, 'lib/same.js': prose(40_000, 3) }
-  const folder = await writeTree(`${top}/from-${version}`, { ...files, version: `${version}` })
+  const folder = await writeTree(`${root}/from-${version}`, { ...files, version: `${version}` })
   const pack = await packTree(disk, folder, 'linux-x64')
   const artifact = artifactOf(pack)
-  const manifest = before?.pack.manifest
-  if (before === null || manifest === undefined) return { folder, pack, patches: null, artifact }
-  const from = { folder: before.folder, manifest }
-  const made = await makePatch(disk, from, { folder, manifest: pack.manifest })
-  if (made === null) throw new Error('a patch could not be made')
-  const place = { startBlock: 1, bytes: made.bytes.byteLength, lgwin: made.lgwin }
+  const manifest = previous?.pack.manifest
+  if (previous === null || manifest === undefined) return { folder, pack, patches: null, artifact }
+  const from = { folder: previous.folder, manifest }
+  const patch = await makePatch(disk, from, { folder, manifest: pack.manifest })
+  if (patch === null) throw new Error('a patch could not be made')
+  const place = { startBlock: 1, bytes: patch.bytes.byteLength, lgwin: patch.lgwin }
   const base = treeDigest(encodeManifest(manifest))
   const chunkBytes = pack.core.bytes
   const blocks = [encodeIndex([{ kind: 'patch', from: base, chunkBytes, place }])]
-  for (let at = 0; at < made.bytes.byteLength; at += routeBlockBytes) {
-    blocks.push(made.bytes.subarray(at, at + routeBlockBytes))
+  for (let at = 0; at < patch.bytes.byteLength; at += routeBlockBytes) {
+    blocks.push(patch.bytes.subarray(at, at + routeBlockBytes))
   }
   const hasher = new CoreHasher()
   for (const block of blocks) hasher.push(block)
@@ -65,34 +65,34 @@ async function* each(blocks: readonly Bytes[]): AsyncGenerator<Bytes> {
   yield* await Promise.resolve(blocks)
 }
 
-/** Bytes on disk, as the file system counts them, but for the words of the storage about itself. */
-async function used(folder: string): Promise<number> {
+/** Allocated bytes on disk, excluding RocksDB log files. */
+async function diskUsage(folder: string): Promise<number> {
   let bytes = 0
   for (const name of await readdir(folder, { recursive: true })) {
     if (/(^|\/)LOG(\.old\.\d+)?$/.test(name)) continue
     try {
       bytes += (await lstat(join(folder, name))).blocks * 512
     } catch (error) {
-      // the storage drops files of its own while they are counted
+      // RocksDB may delete files during the scan.
       if ((error as NodeJS.ErrnoException).code !== 'ENOENT') throw error
     }
   }
   return bytes
 }
 
-function resident(): number {
+function residentBytes(): number {
   for (let i = 0; i < 3; i += 1) collect()
   return process.memoryUsage().rss
 }
 
-async function dropped(
+async function dropCores(
   { store }: TestStore,
   old: Release,
   kept: readonly Release[]
 ): Promise<void> {
-  const stays = kept.flatMap(coresOf)
+  const retained = kept.flatMap(coresOf)
   for (const ref of coresOf(old)) {
-    if (!stays.some(({ key }) => equal(key, ref.key))) await store.drop(ref)
+    if (!retained.some(({ key }) => equal(key, ref.key))) await store.drop(ref)
   }
 }
 
@@ -103,71 +103,71 @@ function coresOf({ artifact }: Release): readonly CoreRef[] {
 const mb = (bytes: number): string => `${(bytes / 1e6).toFixed(1)} MB`
 
 test(
-  'fifty releases in a row leave the cores of three on disk, and memory flat',
+  'disk and memory use stay bounded over fifty releases',
   { timeout: 400_000 },
   async (t) => {
-    const top = await t.tmp()
-    const publisher = await openStore(t, `${top}/p`)
-    const node = await openStore(t, `${top}/n`)
+    const root = await t.tmp()
+    const publisher = await openStore(t, `${root}/p`)
+    const node = await openStore(t, `${root}/n`)
     link(t, publisher, node)
     const versions: { readonly one: Release; readonly folder: string }[] = []
     const published: Release[] = []
     const sizes: number[] = []
     let warmBytes = 0
     for (let version = 1; version <= releases; version += 1) {
-      const one = await next(top, version, published.at(-1) ?? null)
-      await publish(publisher, one)
-      published.push(one)
+      const release = await buildRelease(root, version, published.at(-1) ?? null)
+      await publish(publisher, release)
+      published.push(release)
       if (published.length > 3) {
         const [oldest] = published.splice(0, 1)
-        await dropped(publisher, oldest!, published)
+        await dropCores(publisher, oldest!, published)
         await disk.remove(oldest!.folder)
       }
       const running = versions.at(-1)
-      const into = `${top}/op/tree`
+      const into = `${root}/op/tree`
       const bases =
         running === undefined
           ? []
           : [{ folder: running.folder, treeDigest: running.one.artifact.treeDigest }]
-      await node.store.fetchTree(one.artifact, { into, bases })
-      const folder = `${top}/version-${version}`
+      await node.store.fetchTree(release.artifact, { into, bases })
+      const folder = `${root}/version-${version}`
       await rename(into, folder)
-      await node.store.rebuild(one.artifact, folder)
-      versions.push({ one, folder })
-      // what runs and what ran before stay, as a node keeps them
+      await node.store.rebuild(release.artifact, folder)
+      versions.push({ one: release, folder })
+      // Keep the current and previous versions, as a node does.
       if (versions.length > 2) {
         const [oldest] = versions.splice(0, 1)
-        await dropped(
+        await dropCores(
           node,
           oldest!.one,
           versions.map((kept) => kept.one)
         )
         await disk.remove(oldest!.folder)
       }
-      sizes.push(await used(`${top}/n`))
-      if (version === warm) warmBytes = resident()
+      sizes.push(await diskUsage(`${root}/n`))
+      if (version === warmupReleases) warmBytes = residentBytes()
     }
-    const endBytes = resident()
+    const endBytes = residentBytes()
     const last = versions.at(-1)!
     await verifyTree(disk, last.folder, last.one.artifact)
     const routes = node.log.filter(({ event }) => event === 'fetched')
     t.is(routes.filter(({ facts }) => facts?.['route'] === 'patch').length, releases - 1)
 
     const stored = coresOf(last.one).reduce((sum, { bytes }) => sum + bytes, 0)
-    const most = Math.max(...sizes)
-    const late = Math.max(...sizes.slice(warm))
+    const peak = Math.max(...sizes)
+    const late = Math.max(...sizes.slice(warmupReleases))
     t.comment(`a release stores ${mb(stored)}, all of them ${mb(stored * releases)}`)
-    t.comment(`the store of the node: most ${mb(most)}, at the end ${mb(sizes.at(-1)!)}`)
+    t.comment(`node store: peak ${mb(peak)}, final ${mb(sizes.at(-1)!)}`)
     const tens = sizes.filter((_, i) => i % 10 === 9).map(mb)
     t.comment(`every ten releases: ${tens.join(', ')}`)
-    t.comment(`resident, both stores: ${mb(warmBytes)} after ${warm}, ${mb(endBytes)} at the end`)
-    // Running, previous and candidate, twice: the disk comes back one release late.
+    t.comment(`resident, both stores: ${mb(warmBytes)} after ${warmupReleases}, ${mb(endBytes)} at the end`)
+    // Current, previous and candidate, doubled because space is reclaimed one release late.
     t.ok(
-      late <= 2 * 3 * stored + spareBytes,
-      `${mb(late)} of at most ${mb(6 * stored + spareBytes)}`
+      late <= 2 * 3 * stored + overheadBytes,
+      `${mb(late)} of at most ${mb(6 * stored + overheadBytes)}`
     )
-    const early = Math.max(...sizes.slice(warm, releases / 2))
-    t.ok(Math.max(...sizes.slice(releases / 2)) <= early + 2 * stored, 'and it does not grow')
+    const early = Math.max(...sizes.slice(warmupReleases, releases / 2))
+    t.ok(Math.max(...sizes.slice(releases / 2)) <= early + 2 * stored, 'disk use is flat')
     t.ok(endBytes - warmBytes < 60 * MIB, `memory grew by ${mb(endBytes - warmBytes)}`)
   }
 )

@@ -1,3 +1,4 @@
+/** Tests socket handover between level 2 apps through a real launcher and deployer. */
 import { cp, mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -10,14 +11,14 @@ import { later, makeTree, type Change } from '../host/rig.ts'
 
 const idle = [process.execPath, '-e', 'setInterval(() => {}, 60000)']
 
-interface Upgraded {
+interface Setup {
   readonly conductor: Conductor
   readonly port: number
   readonly before: number | null | undefined
 }
 
-/** A home whose release "good" is the app of level 2 in charge, and "slow" what is to come. */
-async function home(t: TestContext, app: string, change: Change): Promise<Upgraded> {
+/** Creates a home with release "good" active and release "slow" as the candidate. */
+async function setUp(t: TestContext, app: string, change: Change): Promise<Setup> {
   const folder = await t.tmp()
   const apps = join(folder, 'root', 'fixtures', 'apps')
   await cp('fixtures/apps', apps, { recursive: true })
@@ -30,9 +31,9 @@ async function home(t: TestContext, app: string, change: Change): Promise<Upgrad
   const launcher = new Launcher({ home: path, daemon: idle, output: 'ignore' }, () => undefined)
   await launcher.start()
   t.teardown(async () => await launcher.stop(), { order: 10 })
-  const here = process.cwd()
+  const cwd = process.cwd()
   process.chdir(join(folder, 'root'))
-  const conductor = await Conductor.open(path).finally(() => process.chdir(here))
+  const conductor = await Conductor.open(path).finally(() => process.chdir(cwd))
   t.teardown(async () => await conductor.close(), { order: 1 })
   await conductor.upgrade('good')
   await conductor.until(({ op, pointer }) => op === null && pointer !== null)
@@ -41,8 +42,8 @@ async function home(t: TestContext, app: string, change: Change): Promise<Upgrad
   return { conductor, port, before: slots[routed ?? 'a']?.pid }
 }
 
-test('an upgrade hands the socket over through the whole machine, and loses nothing', async (t) => {
-  const { conductor, port } = await home(t, 'steady', { start: ['node', 'server.mjs', 'new'] })
+test('an upgrade hands over the socket without losing requests', async (t) => {
+  const { conductor, port } = await setUp(t, 'steady', { start: ['node', 'server.mjs', 'new'] })
   const load = startLoad(port)
   await conductor.upgrade('slow')
   await conductor.until(({ op, pointer }) => op === null && pointer?.release === releases.slow)
@@ -52,14 +53,14 @@ test('an upgrade hands the socket over through the whole machine, and loses noth
   t.is(load.lost(), 0)
   t.is(await ask(port), 'new')
   const { slots } = await conductor.machine.view()
-  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old one is gone')
+  t.is([slots.a, slots.b].filter((slot) => slot?.status === 'up').length, 1, 'the old app exited')
 })
 
-test('a version that never takes charge goes, and the old one serves on', async (t) => {
+test('a version that never takes over is quarantined, and the old one keeps serving', async (t) => {
   const start = ['node', 'server.mjs', 'never-primary']
-  // Warmth is over long before anybody gives up waiting for it to take charge.
+  // The standby period ends well before the takeover timeout.
   const handover = { warm: 1, observe: 0.5, linger: 0.3 }
-  const { conductor, port, before } = await home(t, 'odd', { start, handover })
+  const { conductor, port, before } = await setUp(t, 'odd', { start, handover })
   const load = startLoad(port)
   await conductor.upgrade('slow')
   const state = await conductor.until(({ op }) => op === null)
@@ -72,11 +73,11 @@ test('a version that never takes charge goes, and the old one serves on', async 
   t.is(slots[routed ?? 'b']?.pid, before, 'its process was never stopped')
 })
 
-test('a version that dies on trial gives way to the warm one within the second', async (t) => {
+test('a crash during the trial fails over to the warm standby', async (t) => {
   const start = ['node', 'server.mjs', 'new']
-  // It dies long before that: how busy the machine is does not matter.
+  // A long standby period makes the test independent of machine load.
   const handover = { warm: 60, observe: 0.5, linger: 0.3 }
-  const { conductor, port } = await home(t, 'steady', { start, handover })
+  const { conductor, port } = await setUp(t, 'steady', { start, handover })
   await conductor.upgrade('slow')
   await conductor.until(({ op }) => op?.state === 'trial' && op.warm)
   while ((await conductor.machine.view()).armed === null) await later(10)
@@ -93,18 +94,18 @@ test('a version that dies on trial gives way to the warm one within the second',
   t.is(await ask(port), 'old')
 })
 
-const jailed = (await findJail()).tag === 'jail' ? {} : { skip: true }
+const needsJail = (await findJail()).tag === 'jail' ? {} : { skip: true }
 
 test(
-  'a version that waits for its turn is put in charge of its shadow, and passes',
-  jailed,
+  'an app that waits for takeover is activated in its shadow run and passes',
+  needsJail,
   async (t) => {
     const shadow = { policy: 'require', window: 1 }
     const start = ['node', 'server.mjs', 'new']
-    const { conductor, port } = await home(t, 'steady', { start, shadow })
+    const { conductor, port } = await setUp(t, 'steady', { start, shadow })
     await conductor.upgrade('slow')
     const state = await conductor.until(({ op }) => op === null || op.state === 'waiting')
-    t.is(state.pointer?.release, releases.slow, 'required, so it was not passed over')
+    t.is(state.pointer?.release, releases.slow, 'the required shadow run passed')
     t.is(await ask(port), 'new')
   }
 )

@@ -1,4 +1,4 @@
-// A daemon that dies by SIGKILL at every edge of an upgrade, under steady load.
+// Kills the daemon with SIGKILL after every state transition of an upgrade, under load.
 import test from 'brittle'
 import { join } from 'node:path'
 import { get } from 'node:http'
@@ -24,11 +24,11 @@ import {
 } from './world.ts'
 import { binPath } from '../tools/paths.ts'
 
-/** Every edge that an upgrade passes when it goes well. */
+/** The transitions of a successful upgrade. */
 const edges = [1, 2, 3, 4, 6, 7, 13, 14, 15, 16, 17, 18] as const
 
 test(
-  'a daemon killed at every edge of an upgrade ends upgraded; app and requests never notice',
+  'an upgrade completes without lost requests when the daemon is killed at every transition',
   { timeout: 300_000 },
   async (t) => {
     const world = await openWorld(t, 3)
@@ -37,26 +37,26 @@ test(
     await installFirst(world, first)
     const victim = fleet.members[0]!
     await fleet.stopOne(victim)
-    mortal(victim)
-    await until(fleet, 'start of the mortal node', () => (victim.status?.peers ?? 0) > 0)
+    startCrashingNode(victim)
+    await until(fleet, 'the restarted node', () => (victim.status?.peers ?? 0) > 0)
     const load = new Load([victim.port], 25)
     load.start()
     t.teardown(async () => await load.stop())
-    const seen = new Map<string, Set<string>>()
-    const look = async (): Promise<void> => {
-      const { body, pid } = await ask(victim.port)
-      const pids = seen.get(body) ?? new Set()
-      seen.set(body, pids.add(pid))
+    const pidsByVersion = new Map<string, Set<string>>()
+    const recordPid = async (): Promise<void> => {
+      const { body, pid } = await queryApp(victim.port)
+      const pids = pidsByVersion.get(body) ?? new Set()
+      pidsByVersion.set(body, pids.add(pid))
     }
-    await look()
+    await recordPid()
 
     const release = await ceremony.release(second, { plan, seeds: 2 })
-    const isOver = async (): Promise<boolean> => {
-      await look()
+    const isDone = async (): Promise<boolean> => {
+      await recordPid()
       const killed = await runFiles(victim, 'crashed-')
       return killed.length === edges.length && phaseOf(victim, release) === 'completed'
     }
-    await until(fleet, 'upgrade through all deaths', isOver, 120_000)
+    await until(fleet, 'the upgrade', isDone, 120_000)
     await load.stop()
 
     t.ok(fleet.members.every(runs(second)))
@@ -67,51 +67,51 @@ test(
       edges.map((edge) => `crashed-${edge}-1`).toSorted(),
       `it died after ${edges.map((edge) => EDGES[edge]).join(', ')}`
     )
-    t.absent(passed.has(31), 'nothing was taken back')
-    t.is(seen.get('1.0.0')?.size, 1, 'the old version kept its process to the end')
-    t.is(seen.get('2.0.0')?.size, 1, 'the new version kept its process from the flip on')
+    t.absent(passed.has(31), 'no rollback')
+    t.is(pidsByVersion.get('1.0.0')?.size, 1, 'the old version kept its process to the end')
+    t.is(pidsByVersion.get('2.0.0')?.size, 1, 'the new version was never restarted')
     t.is(victim.status?.app?.restarts, 0)
-    t.is(String(victim.status?.app?.pid), [...(seen.get('2.0.0') ?? [])][0])
+    t.is(String(victim.status?.app?.pid), [...(pidsByVersion.get('2.0.0') ?? [])][0])
     const reasons = [...load.tallies[0]!.reasons].join('; ')
     t.is(load.lost, 0, `${load.answered} requests answered, ${load.lost} lost ${reasons}`)
-    const { daemonStarts } = await launcherOf(victim)
-    t.is(daemonStarts, 1 + edges.length, 'one start after each death, and no other')
+    const { daemonStarts } = await queryLauncher(victim)
+    t.is(daemonStarts, 1 + edges.length, 'exactly one restart per kill')
   }
 )
 
-/** Runs a node whose daemon dies once after each edge. */
-function mortal(member: Member): void {
+/** Starts a node whose daemon crashes once after each transition. */
+function startCrashingNode(member: Member): void {
   const { home } = member
   const program = binPath('ota-node')
   const daemon = [process.execPath, program, 'daemon', '--home', home]
-  const wish = edges.map((edge) => `${edge}:1`).join(',')
+  const crashPoints = edges.map((edge) => `${edge}:1`).join(',')
   member.launcher = startScript(
     fileURLToPath(new URL('./launch.js', import.meta.url)),
     [home, ...daemon],
     {
       cwd: home,
       logFile: join(home, 'node.log'),
-      env: { OTA_CRASH_AFTER_EDGE: wish }
+      env: { OTA_CRASH_AFTER_EDGE: crashPoints }
     }
   )
 }
 
-/** What the launcher says of itself. */
-async function launcherOf({ home }: Member): Promise<LauncherView> {
+/** Queries the launcher's status. */
+async function queryLauncher({ home }: Member): Promise<LauncherView> {
   return await new Promise((resolve, reject) => {
     const socket = connect(socketPath(join(home, 'run'), 'launcher.sock'))
     socket.on('error', reject)
     socket.on('connect', () => sendLine(socket, { id: 1, do: 'list' }))
     onLines(socket, (value) => {
       socket.destroy()
-      // The launcher is our own program.
+      // The launcher's reply needs no validation here.
       resolve(value as unknown as LauncherView)
     })
   })
 }
 
-/** Which version answers, and from which process. */
-async function ask(port: number): Promise<{ readonly body: string; readonly pid: string }> {
+/** Returns the version and PID of the app that responds. */
+async function queryApp(port: number): Promise<{ readonly body: string; readonly pid: string }> {
   return await new Promise((resolve, reject) => {
     get({ host: '127.0.0.1', port, path: '/', agent: false }, (response) => {
       let body = ''

@@ -1,4 +1,4 @@
-// A node that dies by SIGKILL in every phase of a fetch, an unpacking and a seeding.
+// Kills a node with SIGKILL while it downloads, unpacks and rebuilds a release.
 import test, { type TestContext } from 'brittle'
 import { fork } from 'node:child_process'
 import type { EventEmitter } from 'node:events'
@@ -20,11 +20,11 @@ import { baseOf, publish, release, spec, type Release } from '../feed/releases.t
 import { openStore } from '../feed/stores.ts'
 import type { Deed, Said } from './driver.ts'
 
-/** Of one way; a test run by itself can ask for more. */
-const deathsEach = Number(process.env['TEST_DEATHS'] ?? 2)
+/** Kills per download strategy. Set TEST_DEATHS for more. */
+const killsPerStrategy = Number(process.env['TEST_DEATHS'] ?? 2)
 
-/** A file that is written in several pieces, and many that are written whole. */
-function treeOf(version: number): Spec {
+/** One file written in several chunks, plus many small ones. */
+function makeTreeSpec(version: number): Spec {
   const piece = noise(96 * KIB, 77)
   const parts = Array.from({ length: 48 }, (_, i) => concat([piece, fromText(`${i} ${version}`)]))
   const small = Array.from({ length: 30 }, (_, i): [string, Bytes] => [
@@ -36,25 +36,25 @@ function treeOf(version: number): Spec {
 
 interface Publisher {
   readonly port: number
-  /** Blocks it sent since the last look, of any core: `key index`. */
+  /** Blocks uploaded since the set was last cleared, as `key index`. */
   readonly sent: Set<string>
 }
 
-async function serve(t: TestContext, top: string, all: readonly Release[]): Promise<Publisher> {
-  const storage = Hypercore.defaultStorage(`${top}/publisher`, { writeBufferSize: MIB })
+async function serve(t: TestContext, root: string, all: readonly Release[]): Promise<Publisher> {
+  const storage = Hypercore.defaultStorage(`${root}/publisher`, { writeBufferSize: MIB })
   const corestore = new Corestore(storage)
   t.teardown(async () => await corestore.close(), { order: 3 })
-  const opened = await openStore(t, `${top}/p`, { corestore })
+  const opened = await openStore(t, `${root}/p`, { corestore })
   const sent = new Set<string>()
-  for (const one of all) {
-    await publish(opened, one)
-    for (const ref of [one.artifact.tree, one.artifact.patch]) if (ref !== null) await watch(ref)
+  for (const item of all) {
+    await publish(opened, item)
+    for (const ref of [item.artifact.tree, item.artifact.patch]) if (ref !== null) await watch(ref)
   }
   const server = createServer((socket) => attach(socket))
   await new Promise<void>((resolve) => server.listen(0, '127.0.0.1', resolve))
   t.teardown(() => server.close(), { order: 1 })
   const address = server.address()
-  if (address === null || typeof address === 'string') throw new Error('a TCP server has a port')
+  if (address === null || typeof address === 'string') throw new Error('expected a TCP address')
   return { port: address.port, sent }
 
   async function watch({ key }: CoreRef): Promise<void> {
@@ -73,16 +73,16 @@ async function serve(t: TestContext, top: string, all: readonly Release[]): Prom
   }
 }
 
-interface Life {
+interface RunResult {
   readonly said: readonly Said[]
   readonly signal: NodeJS.Signals | null
   readonly phase: string
-  /** Since it began to fetch. */
+  /** Time since the download started. */
   readonly ms: number
 }
 
-/** One life of the node; `afterMs`: it is killed from outside, so long after it began to fetch. */
-async function live(deed: Deed, afterMs: number | null = null): Promise<Life> {
+/** Runs the process once. `afterMs` kills it that long after the download starts. */
+async function runOnce(task: Deed, afterMs: number | null = null): Promise<RunResult> {
   const child = fork(fileURLToPath(new URL('./driver.js', import.meta.url)), [], {
     serialization: 'advanced',
     stdio: ['ignore', 'pipe', 'inherit', 'ipc']
@@ -96,92 +96,92 @@ async function live(deed: Deed, afterMs: number | null = null): Promise<Life> {
     startedMs = performance.now()
     if (afterMs !== null) timer = setTimeout(() => child.kill('SIGKILL'), afterMs)
   })
-  child.send(deed)
+  child.send(task)
   const signal = await new Promise<NodeJS.Signals | null>((resolve, reject) => {
     child.once('close', (code, by) => {
       if (code === 0 || by === 'SIGKILL') resolve(by)
-      else reject(new Error(`the node ended with ${code}`))
+      else reject(new Error(`the node exited with ${code}`))
     })
   })
   if (timer !== null) clearTimeout(timer)
   const ms = performance.now() - (startedMs ?? performance.now())
-  // A line that was not written to its end is the death of its writer.
-  const said = out
+  // Drop the last line, which a kill may have truncated.
+  const messages = out
     .split('\n')
     .slice(0, -1)
     .map((line) => JSON.parse(line) as Said)
-  const phases = said.flatMap((one) => (one.tag === 'phase' ? [one.phase] : []))
-  return { said, signal, phase: phases.at(-1) ?? 'start', ms }
+  const phases = messages.flatMap((message) => (message.tag === 'phase' ? [message.phase] : []))
+  return { said: messages, signal, phase: phases.at(-1) ?? 'start', ms }
 }
 
-/** Lives of one node until it is done; after each of them nothing half-made is in use. */
-class Lives {
+/** Reruns one task and checks after each run that no partial tree is installed. */
+class CrashRunner {
   readonly phases = new Map<string, number>()
   readonly #t: TestContext
   readonly #publisher: Publisher
-  readonly #deed: Omit<Deed, 'dies'>
+  readonly #task: Omit<Deed, 'dies'>
   isDone = false
   ms = 0
   last: Extract<Said, { tag: 'done' }> | null = null
 
-  constructor(t: TestContext, publisher: Publisher, deed: Omit<Deed, 'dies'>) {
+  constructor(t: TestContext, publisher: Publisher, task: Omit<Deed, 'dies'>) {
     this.#t = t
     this.#publisher = publisher
-    this.#deed = deed
+    this.#task = task
   }
 
   async next(dies: Deed['dies'], afterMs: number | null = null): Promise<void> {
     const { sent } = this.#publisher
     sent.clear()
-    const life = await live({ ...this.#deed, dies }, afterMs)
-    this.ms = life.ms
-    if (life.signal !== null) {
-      this.phases.set(life.phase, (this.phases.get(life.phase) ?? 0) + 1)
+    const result = await runOnce({ ...this.#task, dies }, afterMs)
+    this.ms = result.ms
+    if (result.signal !== null) {
+      this.phases.set(result.phase, (this.phases.get(result.phase) ?? 0) + 1)
     }
-    for (const one of life.said) if (one.tag === 'done') [this.isDone, this.last] = [true, one]
-    const { artifact, home, release: name } = this.#deed
-    const again = life.said.flatMap((one) => {
-      if (one.tag !== 'held') return []
+    for (const message of result.said) if (message.tag === 'done') [this.isDone, this.last] = [true, message]
+    const { artifact, home, release: name } = this.#task
+    const refetched = result.said.flatMap((message) => {
+      if (message.tag !== 'held') return []
       const patch = artifact.patch === null ? '' : toHex(artifact.patch.key)
       const blocks = [
-        ...one.tree.map((index) => `${toHex(artifact.tree.key)} ${index}`),
-        ...one.patch.map((index) => `${patch} ${index}`)
+        ...message.tree.map((index) => `${toHex(artifact.tree.key)} ${index}`),
+        ...message.patch.map((index) => `${patch} ${index}`)
       ]
       return blocks.filter((block) => sent.has(block))
     })
-    if (again.length > 0) this.#t.fail(`held and fetched again: ${again.join(', ')}`)
+    if (refetched.length > 0) this.#t.fail(`stored blocks were downloaded again: ${refetched.join(', ')}`)
     const version = `${home}/versions/${name}`
     if ((await disk.stat(version)) !== null) await verifyTree(disk, version, artifact)
-    else if (this.isDone) this.#t.fail('it is done, and has no version')
+    else if (this.isDone) this.#t.fail('finished without installing the version')
   }
 }
 
-/** Made once for all tests: patches take longer than a dozen lives. */
-let made: Promise<readonly [Release, Release, Release]> | null = null
+/** Shared by all tests, because building patches is slow. */
+let cachedReleases: Promise<readonly [Release, Release, Release]> | null = null
 
 async function releases(): Promise<readonly [Release, Release, Release]> {
-  const top = await mkdtemp(join(tmpdir(), 'upswell-killed-'))
-  process.once('exit', () => rmSync(top, { recursive: true, force: true }))
-  const a = await release(top, treeOf(1))
-  const b = await release(top, treeOf(2), [a])
-  return [a, b, await release(top, treeOf(3), [b])]
+  const root = await mkdtemp(join(tmpdir(), 'upswell-killed-'))
+  process.once('exit', () => rmSync(root, { recursive: true, force: true }))
+  const a = await release(root, makeTreeSpec(1))
+  const b = await release(root, makeTreeSpec(2), [a])
+  return [a, b, await release(root, makeTreeSpec(3), [b])]
 }
 
-async function world(t: TestContext) {
-  const top = await t.tmp()
-  made ??= releases()
-  const [a, b, c] = await made
-  const publisher = await serve(t, top, [b, c])
+async function setUp(t: TestContext) {
+  const root = await t.tmp()
+  cachedReleases ??= releases()
+  const [a, b, c] = await cachedReleases
+  const publisher = await serve(t, root, [b, c])
   const ways = {
     chunks: { artifact: { ...c.artifact, patch: null }, bases: [], others: [] },
     reuse: { artifact: { ...c.artifact, patch: null }, bases: [baseOf(a)], others: [] },
     patch: { artifact: c.artifact, bases: [baseOf(b)], others: [] },
     chain: { artifact: c.artifact, bases: [baseOf(a)], others: [b.artifact] }
   }
-  const deedOf = (way: keyof typeof ways, home: string): Omit<Deed, 'dies'> => ({
-    ...ways[way],
+  const deedOf = (strategy: keyof typeof ways, home: string): Omit<Deed, 'dies'> => ({
+    ...ways[strategy],
     aside: home.endsWith('aside'),
-    home: `${top}/${home}`,
+    home: `${root}/${home}`,
     port: publisher.port,
     release: 'r'.repeat(52)
   })
@@ -189,63 +189,63 @@ async function world(t: TestContext) {
 }
 
 test(
-  'a node killed at any call of a fetch ends with the same tree, and asks no block twice',
+  'a download killed at any disk call resumes to the same tree without refetching blocks',
   { timeout: 400_000 },
   async (t) => {
     const seed = String(Date.now())
     t.comment(`seed ${seed}`)
-    const dice = new Dice(seed, 0)
-    const { publisher, deedOf, ways } = await world(t)
-    for (const way of ways) {
-      const whole = new Lives(t, publisher, deedOf(way, `whole-${way}`))
-      await whole.next(null)
-      const { calls = 0, blocks = 0, route = '' } = whole.last ?? {}
-      t.is(route, way === 'reuse' ? 'chunks' : way)
-      const lives = new Lives(t, publisher, deedOf(way, way))
-      const deaths = deathsEach
-      await lives.next({ blocks: Math.ceil(blocks / 3) })
-      for (let i = 0; i < deaths && !lives.isDone; i += 1) {
-        const call = Math.ceil((calls * (i + dice.below(100) / 100)) / deaths)
-        await lives.next({ call: Math.max(1, call), after: dice.chance(1, 2) })
+    const random = new Dice(seed, 0)
+    const { publisher, deedOf, ways } = await setUp(t)
+    for (const strategy of ways) {
+      const baseline = new CrashRunner(t, publisher, deedOf(strategy, `whole-${strategy}`))
+      await baseline.next(null)
+      const { calls = 0, blocks = 0, route = '' } = baseline.last ?? {}
+      t.is(route, strategy === 'reuse' ? 'chunks' : strategy)
+      const runner = new CrashRunner(t, publisher, deedOf(strategy, strategy))
+      const kills = killsPerStrategy
+      await runner.next({ blocks: Math.ceil(blocks / 3) })
+      for (let i = 0; i < kills && !runner.isDone; i += 1) {
+        const call = Math.ceil((calls * (i + random.below(100) / 100)) / kills)
+        await runner.next({ call: Math.max(1, call), after: random.chance(1, 2) })
       }
-      // what is left once the tree is placed: the core made whole
-      for (let i = 1; i <= 3 && !lives.isDone; i += 1) {
-        await lives.next({ call: 20 + dice.below(calls >> 1), after: true })
+      // Also kill it while it rebuilds the core after installing.
+      for (let i = 1; i <= 3 && !runner.isDone; i += 1) {
+        await runner.next({ call: 20 + random.below(calls >> 1), after: true })
       }
-      if (!lives.isDone) await lives.next(null)
-      t.ok(lives.isDone, `${way}, ${calls} calls: killed in ${shown(lives)}`)
-      const killed = [...lives.phases.values()].reduce((sum, count) => sum + count, 0)
-      t.ok(killed >= Math.min(3, deaths))
+      if (!runner.isDone) await runner.next(null)
+      t.ok(runner.isDone, `${strategy}, ${calls} calls: killed in ${formatKills(runner)}`)
+      const killed = [...runner.phases.values()].reduce((sum, count) => sum + count, 0)
+      t.ok(killed >= Math.min(3, kills))
     }
   }
 )
 
 test(
-  'a node killed at unforeseen moments ends with the same tree',
+  'a download killed at random times resumes to the same tree',
   { timeout: 300_000 },
   async (t) => {
     const seed = String(Date.now())
     t.comment(`seed ${seed}`)
-    const dice = new Dice(seed, 1)
-    const { publisher, deedOf } = await world(t)
-    for (const [way, where] of [
+    const random = new Dice(seed, 1)
+    const { publisher, deedOf } = await setUp(t)
+    for (const [strategy, where] of [
       ['chunks', 'here'],
       ['patch', 'here'],
       ['chunks', 'aside'],
       ['patch', 'aside']
     ] as const) {
-      const whole = new Lives(t, publisher, deedOf(way, `whole-${way}-${where}`))
-      await whole.next(null)
-      const lives = new Lives(t, publisher, deedOf(way, `${way}-${where}`))
-      for (let i = 0; i < deathsEach && !lives.isDone; i += 1) {
-        await lives.next(null, (whole.ms * dice.below(700)) / 1_000)
+      const baseline = new CrashRunner(t, publisher, deedOf(strategy, `whole-${strategy}-${where}`))
+      await baseline.next(null)
+      const runner = new CrashRunner(t, publisher, deedOf(strategy, `${strategy}-${where}`))
+      for (let i = 0; i < killsPerStrategy && !runner.isDone; i += 1) {
+        await runner.next(null, (baseline.ms * random.below(700)) / 1_000)
       }
-      if (!lives.isDone) await lives.next(null)
-      t.ok(lives.isDone, `${way} ${where}: killed in ${shown(lives)}`)
+      if (!runner.isDone) await runner.next(null)
+      t.ok(runner.isDone, `${strategy} ${where}: killed in ${formatKills(runner)}`)
     }
   }
 )
 
-function shown({ phases }: Lives): string {
+function formatKills({ phases }: CrashRunner): string {
   return [...phases].map(([phase, times]) => `${phase} ${times}`).join(', ')
 }

@@ -1,8 +1,8 @@
 import { readFileSync } from 'node:fs'
 
 /**
- * Put before a program by `--import`: its clock is ahead by what the file that `OTA_TEST_AHEAD`
- * names says, in milliseconds, as it is at each look.
+ * Preload with `--import` to advance Date.now() by the milliseconds in the file named by
+ * `OTA_TEST_AHEAD`. The file is read on every call.
  */
 const file = process.env['OTA_TEST_AHEAD'] ?? ''
 const now = Date.now.bind(Date)

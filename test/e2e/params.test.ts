@@ -1,10 +1,10 @@
-// A bad parameter is taken back from running apps, and the gate stops it; test/long has the whole.
+// The gate halts a bad parameter and running apps revert it. The long suite has the full scenario.
 import test from 'brittle'
 import { ParamsStory } from '../demo/params/story.ts'
 import { openWorld } from './world.ts'
 
 test(
-  'a bad parameter is halted and undone, and no app is started anew',
+  'a bad parameter is halted and rolled back without restarting any app',
   { timeout: 300_000 },
   async (t) => {
     const story = new ParamsStory(await openWorld(t, 2), (text) => t.comment(text))

@@ -1,5 +1,5 @@
-// Two nodes and a publisher, all of them processes: one node runs the version before, the other has
-// nothing, and each takes the way that costs it least.
+// Real nodes choose the cheapest download: a patch if they run the previous version, otherwise the
+// full tree.
 import test from 'brittle'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -20,8 +20,8 @@ import {
 
 const programBytes = 2_000_000
 
-/** The app with a program of 2 MB beside it, of which each version spoils other bytes. */
-async function layLarge(world: World, version: number): Promise<Shipped> {
+/** Writes the app plus a 2 MB file in which each version changes different bytes. */
+async function writeLargeApp(world: World, version: number): Promise<Shipped> {
   const shipped = await layApp(world, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
@@ -34,33 +34,33 @@ interface Fetched {
   readonly bytes: number
 }
 
-/** How its trees came, by the node's own log. */
+/** The downloads recorded in a node's log. */
 async function fetches(member: Member): Promise<readonly Fetched[]> {
-  const said = (await events(member, 'fetched')).filter(({ route }) => route !== undefined)
-  return said.map(({ route, bytes }) => ({ route, bytes: Number(bytes) }))
+  const logged = (await events(member, 'fetched')).filter(({ route }) => route !== undefined)
+  return logged.map(({ route, bytes }) => ({ route, bytes: Number(bytes) }))
 }
 
-test('a node that runs takes the patch, a new one the whole', { timeout: 240_000 }, async (t) => {
+test('an existing node downloads the patch, a new node the full tree', { timeout: 240_000 }, async (t) => {
   const world = await openWorld(t, 2)
   const { ceremony, fleet } = world
   const [running, fresh] = fleet.members
-  if (running === undefined || fresh === undefined) throw new Error('two nodes are laid out')
-  await installFirst(world, await layLarge(world, 1), [running])
-  const [whole] = await fetches(running)
-  t.is(whole?.route, 'chunks')
-  t.ok((whole?.bytes ?? 0) > 500_000, `the first install took ${whole?.bytes} bytes`)
+  if (running === undefined || fresh === undefined) throw new Error('expected two nodes')
+  await installFirst(world, await writeLargeApp(world, 1), [running])
+  const [full] = await fetches(running)
+  t.is(full?.route, 'chunks')
+  t.ok((full?.bytes ?? 0) > 500_000, `the first install took ${full?.bytes} bytes`)
 
-  const second = await layLarge(world, 2)
+  const second = await writeLargeApp(world, 2)
   await ceremony.release(second, { plan, seeds: 0 })
   seed(world)
   await until(fleet, 'the update', () => isSettled(second)(running))
   const update = (await fetches(running)).at(-1)
   t.is(update?.route, 'patch')
-  t.ok((update?.bytes ?? Infinity) < (whole?.bytes ?? 0) / 10, `the update ${update?.bytes}`)
+  t.ok((update?.bytes ?? Infinity) < (full?.bytes ?? 0) / 10, `the update ${update?.bytes}`)
 
   fleet.start(fresh)
   await until(fleet, 'the first install of a new node', () => isSettled(second)(fresh))
   const [install] = await fetches(fresh)
-  t.is(install?.route, 'chunks', 'it had nothing that a patch could start from')
+  t.is(install?.route, 'chunks', 'it had no base for a patch')
   t.ok((install?.bytes ?? 0) > 500_000, `it took ${install?.bytes} bytes`)
 })

@@ -1,9 +1,9 @@
-// A plan asks its controls to restart what they run: a real node does it under load.
+// A control node restarts its current version under load when the plan asks for a sham restart.
 import test from 'brittle'
 import { Load } from '../demo/load.ts'
 import { installFirst, layApp, openWorld, runs, seed, until } from './world.ts'
 
-/** A millionth of the places goes first, so that this node is a control. */
+/** The first stage is tiny, so the node lands in the control group. */
 const plan = {
   policy: 1,
   plan: 'custom',
@@ -18,7 +18,7 @@ const plan = {
 }
 
 test(
-  'a control starts its old version anew, keeps it, and loses no request',
+  'a control node restarts its current version without losing requests',
   { timeout: 300_000 },
   async (t) => {
     const world = await openWorld(t, 1)
@@ -26,17 +26,17 @@ test(
     const old = await layApp(world, '1.0.0')
     await installFirst(world, old)
     const [member] = fleet.members
-    const before = member?.status?.app?.pid
+    const oldPid = member?.status?.app?.pid
     const load = new Load([member?.port ?? 0], 100)
     load.start()
     await ceremony.release(await layApp(world, '2.0.0'), { plan, seeds: 0 })
     seed(world)
-    const isOver = (): boolean =>
+    const hasRestarted = (): boolean =>
       member?.status?.restarted?.state === 'running' && member.status.state === 'waiting'
-    await until(fleet, 'the restart of a control', isOver, 120_000)
+    await until(fleet, 'the restart of a control', hasRestarted, 120_000)
     await load.stop()
     t.ok(fleet.members.every(runs(old)), 'it keeps its version')
-    t.unlike(member?.status?.app?.pid, before, 'in another process')
+    t.unlike(member?.status?.app?.pid, oldPid, 'in another process')
     t.alike(member?.status?.quarantine, [])
     t.comment(`${load.answered} requests`)
     t.is(load.lost, 0)

@@ -1,4 +1,4 @@
-// The publisher is lost as soon as two nodes hold a release; later these two are gone as well.
+// The publisher disappears once two nodes have a release. Later a single node seeds it.
 import test from 'brittle'
 import { rm, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -19,8 +19,8 @@ import {
 
 const programBytes = 2_000_000
 
-/** The app with a program of 2 MB beside it, of which each version spoils other bytes. */
-async function layLarge(world: World, version: number): Promise<Shipped> {
+/** Writes the app plus a 2 MB file in which each version changes different bytes. */
+async function writeLargeApp(world: World, version: number): Promise<Shipped> {
   const shipped = await layApp(world, `${version}.0.0`)
   const text = prose(programBytes, 17)
   for (let at = version * 37; at < programBytes; at += 50_001) text[at] = 64 + version
@@ -28,53 +28,53 @@ async function layLarge(world: World, version: number): Promise<Shipped> {
   return shipped
 }
 
-async function routesOf(member: Member): Promise<readonly unknown[]> {
+async function downloadRoutes(member: Member): Promise<readonly unknown[]> {
   return (await events(member, 'fetched')).flatMap(({ route }) =>
     route === undefined ? [] : [route]
   )
 }
 
-/** How making its core whole went, newest last. */
-async function seedings(member: Member): Promise<readonly unknown[]> {
+/** Results of the node's core rebuilds, oldest first. */
+async function rebuildResults(member: Member): Promise<readonly unknown[]> {
   return (await events(member, 'seeding')).map(({ result }) => result)
 }
 
 test(
-  'S108 S109 with two copies out the publisher may vanish, and who came by patches serves the rest',
+  'S108 S109 a rollout survives losing the publisher, and patched nodes seed the full tree',
   { timeout: 300_000 },
   async (t) => {
     const world = await openWorld(t, 4)
     const { ceremony, fleet } = world
-    const [first, second] = [await layLarge(world, 1), await layLarge(world, 2)]
+    const [first, second] = [await writeLargeApp(world, 1), await writeLargeApp(world, 2)]
     const running = fleet.members.slice(0, 3)
     const fresh = fleet.members[3]!
     await installFirst(world, first, running)
 
     const release = await ceremony.release(second, { plan, seeds: 2 })
     await rm(ceremony.publisher.home, { recursive: true })
-    const isOver = (): boolean =>
-      running.every((one) => isSettled(second)(one) && phaseOf(one, release) === 'completed')
-    await until(fleet, 'the rollout without its publisher', isOver, 120_000)
+    const isDone = (): boolean =>
+      running.every((node) => isSettled(second)(node) && phaseOf(node, release) === 'completed')
+    await until(fleet, 'the rollout without its publisher', isDone, 120_000)
     for (const member of running) {
-      t.is((await routesOf(member)).at(-1), 'patch', `node ${member.index} came by patch`)
+      t.is((await downloadRoutes(member)).at(-1), 'patch', `node ${member.index} used the patch`)
     }
-    await until(fleet, 'cores made whole', async () => {
-      const all = await Promise.all(running.map(seedings))
+    await until(fleet, 'rebuilt cores', async () => {
+      const all = await Promise.all(running.map(rebuildResults))
       return all.every((results) => results.length >= 2)
     })
     for (const member of running) {
-      const result = (await seedings(member)).at(-1)
+      const result = (await rebuildResults(member)).at(-1)
       t.ok(result === 'rebuilt' || result === 'whole', `node ${member.index}: ${String(result)}`)
     }
 
     const [last, ...others] = running.toReversed()
     for (const member of others) await fleet.stopOne(member)
     fleet.start(fresh)
-    await until(fleet, 'a newcomer at the last node', () => isSettled(second)(fresh), 120_000)
-    // The publisher is gone and the others are stopped: what it took, it took from the last one.
-    // It may hear of the first release's end before the second's, and go there by both.
-    const [came] = await routesOf(fresh)
-    t.is(came, 'chunks', 'its first bytes are chunks that a node made whole again after a patch')
+    await until(fleet, 'the install on a new node', () => isSettled(second)(fresh), 120_000)
+    // Only one node remains as a source. The new node may install both releases if it learns of the
+    // first one's completion first.
+    const [firstRoute] = await downloadRoutes(fresh)
+    t.is(firstRoute, 'chunks', 'it downloaded chunks from a core rebuilt after patching')
     t.ok(isSettled(second)(last!))
   }
 )

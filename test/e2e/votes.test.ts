@@ -1,5 +1,4 @@
-// Real nodes that start nothing before their operators and an auditor have said yes, and before the
-// first of them has tried it beside what it runs.
+// Real nodes wait for operator votes, an auditor's endorsement and a first shadow run.
 import test from 'brittle'
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -9,7 +8,7 @@ import { toName } from '../../lib/trust/names.ts'
 import { publish, tryPublish } from '../demo/proc.ts'
 import { installFirst, isSettled, layApp, openWorld, plan, runs, sayTo, until } from './world.ts'
 
-/** Signs what it is given, and lies outside of everything that the network knows. */
+/** An external signing program whose key is not in the trust. */
 const signer = `#!/usr/bin/env node
 const { createPrivateKey, sign } = require('node:crypto')
 const head = Buffer.from('302e020100300506032b657004220420', 'hex')
@@ -19,7 +18,7 @@ process.stdout.write(sign(null, bytes, createPrivateKey({ key, format: 'der', ty
 `
 
 test(
-  'nothing starts before a vote, an endorsement, and a shadow or the word that none can be',
+  'a release waits for votes, an endorsement and a shadow result',
   { timeout: 480_000 },
   async (t) => {
     const world = await openWorld(t, 2, ['--vote'])
@@ -27,7 +26,7 @@ test(
     await installFirst(world, await layApp(world, '1.0.0'))
     const second = await layApp(world, '2.0.0', { shadow: { policy: 'prefer', window: 1 } })
     const key = toName(keyPairFromSeed(new Uint8Array(32).fill(9)).key)
-    const asked = {
+    const gatedPlan = {
       ...plan,
       plan: 'custom',
       stages: [{ share: 100, bake: '3s' }],
@@ -35,31 +34,30 @@ test(
       votes: { need: 50, against: 0, within: '1d', of: 2 },
       endorse: { key, name: 'auditor' }
     }
-    const release = (await ceremony.release(second, { plan: asked, seeds: 1 })).slice(0, 8)
-    const [mine, other] = fleet.members
-    const firstOf = async () => (await sayTo(mine!, 'why', release)).final?.data['first']
-    await until(fleet, 'the question to operators', async () => (await firstOf()) === 'votes')
-    for (const member of [mine!, other!]) {
+    const release = (await ceremony.release(second, { plan: gatedPlan, seeds: 1 })).slice(0, 8)
+    const [node, other] = fleet.members
+    const firstBlocker = async () => (await sayTo(node!, 'why', release)).final?.data['first']
+    await until(fleet, 'the vote to open', async () => (await firstBlocker()) === 'votes')
+    for (const member of [node!, other!]) {
       const voted = await sayTo(member, 'vote', release, 'yes', '--reason', 'read it')
       t.is(voted.exit, 0, voted.stderr)
     }
-    await until(fleet, 'the result', async () => (await firstOf()) === 'endorsement')
-    t.is(fleet.members.filter(runs(second)).length, 0, 'two yes are not the auditor')
+    await until(fleet, 'the vote to pass', async () => (await firstBlocker()) === 'endorsement')
+    t.is(fleet.members.filter(runs(second)).length, 0, 'votes do not replace the endorsement')
 
     const program = join(world.root, 'sign.cjs')
     await writeFile(program, signer)
-    const by = (seed: number) => ['--sign-with', `${process.execPath} ${program} ${seed}`]
+    const signWith = (seed: number) => ['--sign-with', `${process.execPath} ${program} ${seed}`]
     const endorse = ['endorse', release, '--timeout', '60s', ...ceremony.network]
-    const wrong = await tryPublish(ceremony.person(0), [...endorse, ...by(8)])
+    const wrong = await tryPublish(ceremony.person(0), [...endorse, ...signWith(8)])
     t.is(wrong.final?.code, 'BAD_SIGNATURE')
-    await publish(ceremony.person(0), [...endorse, ...by(9)])
+    await publish(ceremony.person(0), [...endorse, ...signWith(9)])
     await until(fleet, 'the upgrade', () => fleet.members.every(isSettled(second)), 240_000)
-    // the shape is that of our own program
-    const status = (await sayTo(mine!, 'status')).final?.data as StatusView | undefined
+    const status = (await sayTo(node!, 'status')).final?.data as StatusView | undefined
     const rollout = status?.rollout
     t.alike([rollout?.votes?.yes, rollout?.votes?.accepted], [2, true])
     t.is(rollout?.endorsement?.given, true)
-    const late = await sayTo(mine!, 'vote', 'nothing-like-it', 'no')
+    const late = await sayTo(node!, 'vote', 'nothing-like-it', 'no')
     t.is(late.final?.code, 'USAGE')
   }
 )

@@ -1,3 +1,4 @@
+/** Starts and inspects fleets of real nodes on a local DHT. */
 import type { TestContext } from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import type { ChildProcess } from 'node:child_process'
@@ -15,7 +16,7 @@ import { repoRoot } from '../tools/paths.ts'
 import { cacheDerivedKeys } from '../tools/key-cache.ts'
 import { signalGroup } from '../../lib/host/signal-group.ts'
 
-/** Plan *small*, with minutes shortened to what a test can wait for. */
+/** The `small` plan with timings shortened for tests. */
 export const plan = {
   policy: 1,
   plan: 'small',
@@ -26,10 +27,10 @@ export const plan = {
   undoSpread: '1s'
 }
 
-/** The app that is shipped: the small server of the fixtures, which answers with its label. */
+/** The fixture server, which responds with its version label. */
 const app = join(repoRoot, 'fixtures', 'apps', 'good')
 
-/** Three signers, a network of nodes on this machine, and what must be gone at the end. */
+/** Three signers and a fleet of local nodes. */
 export interface World {
   readonly root: string
   readonly bootstrap: string
@@ -37,35 +38,32 @@ export interface World {
   readonly fleet: Fleet
 }
 
-/** A folder, a small DHT and a way to lay out nodes; all of it is gone after the test. */
+/** A temporary folder, a local DHT and a fleet factory. */
 export interface Ground {
   readonly root: string
   readonly bootstrap: string
   readonly layFleet: (inviteFile: string) => Promise<Fleet>
 }
 
-/**
- * Whatever a test starts on this ground is gone afterwards, also when it fails and when it runs out
- * of time.
- */
+/** Creates an environment that is cleaned up even if the test fails or times out. */
 export async function openGround(t: TestContext, nodes: number): Promise<Ground> {
   const root = await mkdtemp(join(tmpdir(), 'upswell-e2e-'))
   const testnet = await createTestnet(6)
-  const keeps = process.env['UPSWELL_KEEP'] !== undefined
-  const endAll = (): void => {
+  const keepFiles = process.env['UPSWELL_KEEP'] !== undefined
+  const cleanUp = (): void => {
     killAll()
-    endGroups(homesOf(root, nodes))
-    if (!keeps) rmSync(root, { recursive: true, force: true, maxRetries: 5 })
+    killGroups(homesOf(root, nodes))
+    if (!keepFiles) rmSync(root, { recursive: true, force: true, maxRetries: 5 })
   }
-  // brittle ends the process when a test throws or is late, before any teardown
-  process.once('exit', endAll)
+  // brittle exits without running teardowns when a test throws or times out.
+  process.once('exit', cleanUp)
   let fleet: Fleet | null = null
   t.teardown(
     async () => {
       await fleet?.stop()
       await stopAll()
-      process.off('exit', endAll)
-      endAll()
+      process.off('exit', cleanUp)
+      cleanUp()
       await testnet.destroy()
     },
     { order: 9 }
@@ -78,7 +76,7 @@ export async function openGround(t: TestContext, nodes: number): Promise<Ground>
   return { root, bootstrap, layFleet }
 }
 
-/** A network with `nodes` homes of which none runs yet; `invite`: flags of their invite. */
+/** Creates a network and `nodes` stopped nodes. `invite` holds extra flags for the invite. */
 export async function openWorld(
   t: TestContext,
   nodes: number,
@@ -95,8 +93,8 @@ function homesOf(root: string, nodes: number): readonly string[] {
   return Array.from({ length: nodes }, (_, index) => join(root, `node-${index}`))
 }
 
-/** Daemons and apps lead groups of their own: a launcher that was killed leaves them behind. */
-function endGroups(homes: readonly string[]): void {
+/** Kills daemons and apps, which have their own process groups and outlive a killed launcher. */
+function killGroups(homes: readonly string[]): void {
   for (const home of homes) {
     for (const name of ['daemon', 'a', 'b']) {
       const pid = livingPid(join(home, 'run', 'pids'), name)
@@ -105,11 +103,11 @@ function endGroups(homes: readonly string[]): void {
   }
 }
 
-/** Lays out a version of the app: two files, ready in a moment. */
+/** Writes a release folder for one version of the app. */
 export async function layApp(
   world: Pick<World, 'root'>,
   label: string,
-  more: object = {}
+  overrides: object = {}
 ): Promise<Shipped> {
   const folder = join(world.root, 'releases', label)
   await mkdir(folder, { recursive: true })
@@ -125,13 +123,13 @@ export async function layApp(
     startTimeout: 30,
     health: { ...fixture.health, interval: 0.5, badFor: 5 },
     handover: { ...fixture.handover, linger: 1.5, drainMax: 10 },
-    ...more
+    ...overrides
   }
   await writeFile(join(folder, 'ota.json'), JSON.stringify(otaJson))
   return { label, folder }
 }
 
-/** The publisher serves what it released until it is stopped. */
+/** Starts `ota-publish seed`. */
 export function seed({ ceremony }: World, home = ceremony.publisher.home): ChildProcess {
   return start('ota-publish', ['seed', ...ceremony.network], {
     cwd: home,
@@ -140,7 +138,7 @@ export function seed({ ceremony }: World, home = ceremony.publisher.home): Child
   })
 }
 
-/** Publishes the first release and lets these nodes install it; nobody but they carries it then. */
+/** Publishes the first release, waits for `members` to install it, then stops seeding. */
 export async function installFirst(
   world: World,
   shipped: Shipped,
@@ -154,21 +152,21 @@ export async function installFirst(
   return release
 }
 
-/** Looks at the whole fleet until `reached`; throws with what it saw when that takes too long. */
+/** Polls the fleet until `reached` is true. On timeout, throws with statuses and logs. */
 export async function until(
   fleet: Fleet,
-  what: string,
+  description: string,
   reached: () => boolean | Promise<boolean>,
-  withinMs = 60_000
+  timeoutMs = 60_000
 ): Promise<void> {
-  const deadline = performance.now() + withinMs
+  const deadline = performance.now() + timeoutMs
   for (;;) {
     await fleet.refresh()
     if (await reached()) return
     if (performance.now() > deadline) {
-      const logs = await Promise.all(fleet.members.map(lastWords))
-      const seen = `${summary(fleet)}\n${logs.join('\n')}`
-      throw new Error(`${what} did not come about in ${withinMs / 1_000} s: ${seen}`)
+      const logs = await Promise.all(fleet.members.map(logTail))
+      const details = `${summary(fleet)}\n${logs.join('\n')}`
+      throw new Error(`timed out after ${timeoutMs / 1_000} s waiting for ${description}: ${details}`)
     }
     await new Promise((resolve) => setTimeout(resolve, 200))
   }
@@ -178,7 +176,7 @@ export function runs({ label }: Pick<Shipped, 'label'>): (member: Member) => boo
   return ({ status }) => status?.running?.label === label
 }
 
-/** It runs that version, and no upgrade is under way any more. */
+/** Matches a node that runs this version with no upgrade in progress. */
 export function isSettled(shipped: Pick<Shipped, 'label'>): (member: Member) => boolean {
   return (member) => runs(shipped)(member) && member.status?.state === 'idle'
 }
@@ -199,29 +197,29 @@ export async function events(
     .filter(({ event }) => event === name)
 }
 
-/** One command of an operator to her node. */
-export async function sayTo({ home }: Member, ...words: readonly string[]): Promise<Ended> {
-  return await run('ota-node', [...words, '--home', home], { cwd: home })
+/** Runs an `ota-node` command against a node. */
+export async function sayTo({ home }: Member, ...args: readonly string[]): Promise<Ended> {
+  return await run('ota-node', [...args, '--home', home], { cwd: home })
 }
 
-/** Names in `run/` of a home that begin so. */
+/** Lists the files in a node's `run/` folder that start with `prefix`. */
 export async function runFiles({ home }: Member, prefix: string): Promise<readonly string[]> {
   return (await readdir(join(home, 'run'))).filter((name) => name.startsWith(prefix))
 }
 
-/** The end of what a node logged, for whoever reads why a test failed. */
-async function lastWords({ index, home }: Member): Promise<string> {
+/** The last lines of a node's log, for failure messages. */
+async function logTail({ index, home }: Member): Promise<string> {
   const log = await readFile(join(home, 'node.log'), 'utf8').catch(() => '')
   const lines = log.trim().split('\n').slice(-12)
   return lines.map((line) => `  ${index}: ${line.slice(0, 240)}`).join('\n')
 }
 
 function summary({ members }: Fleet): string {
-  const each = members.map(({ index, status }) => {
+  const lines = members.map(({ index, status }) => {
     const rollout = status?.rollout
-    const doing = `${status?.state ?? 'down'}, ${rollout?.label ?? ''} ${rollout?.phase ?? ''}`
-    const ill = status?.quarantine.map(({ code, why }) => `${why} ${code}`).join() ?? ''
-    return `${index}: ${status?.running?.label ?? 'nothing'} (${doing}) ${ill}`
+    const activity = `${status?.state ?? 'down'}, ${rollout?.label ?? ''} ${rollout?.phase ?? ''}`
+    const quarantined = status?.quarantine.map(({ code, why }) => `${why} ${code}`).join() ?? ''
+    return `${index}: ${status?.running?.label ?? 'nothing'} (${activity}) ${quarantined}`
   })
-  return each.join('; ')
+  return lines.join('; ')
 }

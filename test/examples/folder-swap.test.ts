@@ -1,4 +1,4 @@
-// fixtures/examples/folder-swap: an app that lives in a folder, as desktop apps do.
+// Runs fixtures/examples/folder-swap against a local publisher.
 import { readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -6,7 +6,7 @@ import { atOnce, World } from '../subscribe/world.ts'
 import { install, start } from './program.ts'
 
 test(
-  'a folder is swapped to a release, and back when that is aborted',
+  'the folder switches to a release and rolls back when it is aborted',
   { timeout: 240_000 },
   async (t) => {
     const world = await World.found(t)

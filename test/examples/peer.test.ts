@@ -9,7 +9,7 @@ const rules = (name: string): string =>
   `export const name = '${name}'\nexport const entry = (n) => Buffer.from(name + ' ' + n)\n`
 
 test(
-  'a peer takes new rules while its store and swarm stay open',
+  'a peer loads new rules while its store and swarm stay open',
   { timeout: 240_000 },
   async (t) => {
     const testnet = await createTestnet(4)
@@ -25,6 +25,6 @@ test(
     await prints('stays with one: no rules')
     await world.release(3, { 'rules.mjs': rules('three') }, { policy: atOnce })
     await prints('entry 2 by three')
-    t.pass('its log went on')
+    t.pass('it appended to the same log')
   }
 )

@@ -1,3 +1,4 @@
+/** Installs and runs the example programs. */
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
@@ -5,11 +6,11 @@ import { join, resolve } from 'node:path'
 import type { TestContext } from 'brittle'
 import { distPath } from '../tools/paths.ts'
 
-/** An example as its user runs it, gone after the test. */
+/** A running example, stopped at teardown. */
 export interface Program {
   /** Everything it printed so far. */
   readonly output: () => string
-  /** Settles once it has printed `part`; rejects when it ends before. */
+  /** Resolves once the output contains `part`. Rejects if the process exits first. */
   readonly prints: (part: string) => Promise<void>
 }
 
@@ -20,8 +21,8 @@ export function install(folder: string, name: string, packages: readonly string[
   const built = distPath('lib/index.js')
   writeFileSync(join(library, 'package.json'), '{"type":"module","exports":"./index.js"}')
   writeFileSync(join(library, 'index.js'), `export * from ${JSON.stringify(built)}\n`)
-  for (const one of packages) {
-    symlinkSync(resolve('node_modules', one), join(folder, 'node_modules', one))
+  for (const dependency of packages) {
+    symlinkSync(resolve('node_modules', dependency), join(folder, 'node_modules', dependency))
   }
   writeFileSync(join(folder, 'package.json'), '{"type":"module"}')
   cpSync(`fixtures/examples/${name}`, folder, { recursive: true })
@@ -38,31 +39,31 @@ export function start(
     env: { ...process.env, ...env }
   })
   let output = ''
-  const heard = new Set<() => void>()
-  const keep = (data: Buffer): void => {
+  const waiters = new Set<() => void>()
+  const onData = (data: Buffer): void => {
     output += data.toString()
-    for (const look of heard) look()
+    for (const check of waiters) check()
   }
-  child.stdout.on('data', keep)
-  child.stderr.on('data', keep)
-  const ended = once(child, 'close')
+  child.stdout.on('data', onData)
+  child.stderr.on('data', onData)
+  const closed = once(child, 'close')
   t.teardown(
     async () => {
       child.kill('SIGTERM')
-      await ended
+      await closed
     },
     { order: -1 }
   )
   const prints = async (part: string): Promise<void> => {
     await new Promise<void>((done, fail) => {
-      const look = (): void => {
+      const check = (): void => {
         if (!output.includes(part)) return
-        heard.delete(look)
+        waiters.delete(check)
         done()
       }
-      heard.add(look)
-      look()
-      void ended.then(() => fail(new Error(`it ended without "${part}":\n${output}`)))
+      waiters.add(check)
+      check()
+      void closed.then(() => fail(new Error(`exited without printing "${part}":\n${output}`)))
     })
   }
   return { output: () => output, prints }

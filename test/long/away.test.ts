@@ -1,5 +1,4 @@
-// Nodes that were not there: one leaves before a release and comes back into the middle of its
-// rollout, one comes back when all is over.
+// Two nodes miss a release: one returns during the rollout, the other after it.
 import test from 'brittle'
 import { readFile } from 'node:fs/promises'
 import { join } from 'node:path'
@@ -18,16 +17,16 @@ import {
 } from '../e2e/world.ts'
 
 test(
-  'a node that was away for the whole rollout upgrades by itself when it is back',
+  'a node that was offline for the whole rollout upgrades when it returns',
   { timeout: 240_000 },
   async (t) => {
     const world = await openWorld(t, 4)
     const { ceremony, fleet } = world
     const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
-    const [away, late, ...rest] = fleet.members
-    // It had its first install and went before any of the others was there.
-    await installFirst(world, first, [away!])
-    await fleet.stopOne(away!)
+    const [offline, late, ...rest] = fleet.members
+    // This node installs and goes offline before the others join.
+    await installFirst(world, first, [offline!])
+    await fleet.stopOne(offline!)
     const seeder = seed(world)
     const others = [late!, ...rest]
     for (const member of others) fleet.start(member)
@@ -36,7 +35,7 @@ test(
     await fleet.stopOne(late!)
 
     const release = await ceremony.release(second, { plan, seeds: 2 })
-    await until(fleet, 'rollout without two', () => rest.every(runs(second)))
+    await until(fleet, 'the upgrade of the online nodes', () => rest.every(runs(second)))
     t.ok(
       rest.every((member) => phaseOf(member, release) === 'filling'),
       'it waits for the third'
@@ -47,19 +46,19 @@ test(
       others.every((member) => phaseOf(member, release) === 'completed')
     )
     await until(fleet, 'verdicts', async () => {
-      const said = await Promise.all(others.map(saidCompleted))
-      return said.every(Boolean)
+      const verdicts = await Promise.all(others.map(hasCompletedVerdict))
+      return verdicts.every(Boolean)
     })
-    fleet.start(away!)
-    await until(fleet, 'the node that was away', () => runs(second)(away!))
-    await until(fleet, 'its verdict', () => phaseOf(away!, release) === 'completed')
-    t.is(away!.status?.attempts.find((one) => one.release === release)?.count, 1)
+    fleet.start(offline!)
+    await until(fleet, 'the node that was away', () => runs(second)(offline!))
+    await until(fleet, 'its verdict', () => phaseOf(offline!, release) === 'completed')
+    t.is(offline!.status?.attempts.find((attempt) => attempt.release === release)?.count, 1)
     t.ok(fleet.members.every(runs(second)))
   }
 )
 
-/** Whether a node has given its verdict on the rollout; its journal has it before it is said. */
-async function saidCompleted({ home }: Member): Promise<boolean> {
+/** Whether the node has journaled its "completed" verdict, which it does before publishing it. */
+async function hasCompletedVerdict({ home }: Member): Promise<boolean> {
   const journal = await readFile(join(home, 'journal'), 'utf8')
   return journal.includes(String.raw`\"saidWord\":\"completed\"`)
 }

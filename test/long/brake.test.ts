@@ -1,5 +1,4 @@
-// One key stops a rollout on real nodes, a quorum lifts that; and a beacon tells them that nothing
-// is kept from them.
+// Tests brakes and freshness beacons against real nodes.
 import test from 'brittle'
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -19,14 +18,14 @@ import {
 import { binPath } from '../tools/paths.ts'
 
 test(
-  'a brake of one key reaches nodes, they say so, and a quorum lifts it',
+  'a single-key brake stops nodes until a quorum lifts it',
   { timeout: 300_000 },
   async (t) => {
     const world = await openWorld(t, 3)
     const { ceremony, fleet } = world
     const [first, second] = [await layApp(world, '1.0.0'), await layApp(world, '2.0.0')]
     await installFirst(world, first)
-    // one takes it and carries it, the others are held until the brake is heard
+    // One node seeds the release; the others are held until the brake arrives.
     const others = fleet.members.slice(1)
     for (const member of others) await say(member, 'hold')
     const release = await ceremony.release(second, { plan, seeds: 1 })
@@ -39,7 +38,7 @@ test(
     t.ok(Number(braked.data['peers']) >= 2)
     const id = String(braked.data['brake'])
     await until(fleet, 'the brake on every node', async () => {
-      const answers = await Promise.all(others.map((one) => say(one, 'why', short)))
+      const answers = await Promise.all(others.map((item) => say(item, 'why', short)))
       return answers.every(({ final }) => final?.data['first'] === 'brake')
     })
     const why = await say(others[0]!, 'why', short)
@@ -50,15 +49,15 @@ test(
 
     const twice = await tryPublish(signer, ['brake', short, ...reason, ...key, ...ceremony.network])
     t.is(twice.exit, 3)
-    const seen = await publish(signer, ['watch', '--once', ...ceremony.network])
-    const [row] = seen.data['rollouts'] as [{ braked: boolean; brakes: { id: string }[] }]
-    t.alike([row.braked, row.brakes.map((one) => one.id)], [true, [id]])
+    const watched = await publish(signer, ['watch', '--once', ...ceremony.network])
+    const [row] = watched.data['rollouts'] as [{ braked: boolean; brakes: { id: string }[] }]
+    t.alike([row.braked, row.brakes.map((item) => item.id)], [true, [id]])
     await fleet.refresh()
     t.ok(others.every(runs(first)), 'none of them has started it')
 
     const resume = join(ceremony.file('resume.req'))
-    const lifted = ['resume', short, '--lift', id.slice(0, 8), '-o', resume]
-    const { data } = await publish(signer, lifted)
+    const resumeArgs = ['resume', short, '--lift', id.slice(0, 8), '-o', resume]
+    const { data } = await publish(signer, resumeArgs)
     t.alike(data['lifts'], [id])
     const answers: string[] = []
     for (const [index, letter] of ['a', 'b'].entries()) {
@@ -73,14 +72,14 @@ test(
 )
 
 test(
-  'a beacon run by one process makes a node fresh, and falls silent at once',
+  'a beacon process makes a node fresh and exits on SIGINT',
   { timeout: 300_000 },
   async (t) => {
     const world = await openWorld(t, 1)
     const { ceremony, fleet } = world
     await installFirst(world, await layApp(world, '1.0.0'))
     const [node] = fleet.members as [Member]
-    t.is(await freshnessOf(node), 'none', 'nobody is listed')
+    t.is(await freshnessOf(node), 'none', 'the trust lists no beacon')
 
     const signer = ceremony.person(0)
     const t2 = ceremony.file('t2.req')
@@ -107,11 +106,11 @@ test(
     const beacon = ceremony.person(2)
     const { data } = await publish(signer, ['join'])
     await publish(beacon, ['join', String(data['join']), '--timeout', '20s', ...network])
-    const wrong = ['beacon', 'run', '--key', 'signer-c', '--passphrase-fd', '3', ...network]
-    const stranger = await tryPublish({ ...beacon, passphrase: 'another' }, wrong)
-    t.is(stranger.exit, 30, 'a wrong pass phrase')
+    const beaconArgs = ['beacon', 'run', '--key', 'signer-c', '--passphrase-fd', '3', ...network]
+    const rejected = await tryPublish({ ...beacon, passphrase: 'another' }, beaconArgs)
+    t.is(rejected.exit, 30, 'a wrong pass phrase')
 
-    const running = start(beacon, [...wrong, '--timeout', '2s'])
+    const running = start(beacon, [...beaconArgs, '--timeout', '2s'])
     t.teardown(() => running.kill('SIGKILL'))
     const ended = once(running, 'close')
     await until(fleet, 'a fresh node', async () => (await freshnessOf(node)) === 'fresh')
@@ -127,7 +126,7 @@ async function freshnessOf(node: Member): Promise<unknown> {
   return freshness?.state
 }
 
-/** A command that runs until it is stopped; its pass phrase goes through descriptor 3. */
+/** Spawns a long-running command, passing the passphrase on descriptor 3. */
 function start(person: Person, args: readonly string[]) {
   const bin = binPath('ota-publish')
   const child = spawn(process.execPath, [bin, ...args, '--json'], {

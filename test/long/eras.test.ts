@@ -1,4 +1,4 @@
-// The whole play of `npm run demo:eras` on five real nodes: warned, refused, upgraded, switched.
+// Runs the `npm run demo:eras` scenario on five real nodes.
 import test from 'brittle'
 import createTestnet from '@hyperswarm/testnet'
 import { EraStory } from '../demo/eras/story.ts'
@@ -6,7 +6,7 @@ import { stopAll } from '../demo/proc.ts'
 import { Show } from '../demo/show.ts'
 
 test(
-  'five nodes switch at one block, two of them upgraded before',
+  'five nodes switch era at the same block after two of them upgrade',
   { timeout: 600_000 },
   async (t) => {
     const testnet = await createTestnet(6)
@@ -15,8 +15,8 @@ test(
       await testnet.destroy()
     })
     const bootstrap = testnet.bootstrap.map(({ host, port }) => `${host}:${port}`).join(',')
-    const seen = await new EraStory(await t.tmp(), bootstrap, new Show(true)).run()
-    t.alike([seen.warned, seen.shareBefore, seen.shareAfter], [2, 60, 100])
-    t.alike([seen.switched, seen.heights], [5, [seen.height]])
+    const outcome = await new EraStory(await t.tmp(), bootstrap, new Show(true)).run()
+    t.alike([outcome.warned, outcome.shareBefore, outcome.shareAfter], [2, 60, 100])
+    t.alike([outcome.switched, outcome.heights], [5, [outcome.height]])
   }
 )

@@ -1,16 +1,16 @@
-// The promise about the first cohort at the size it is made for.
+// Simulates a million nodes to check that a bad release stays in the first cohort.
 import test from 'brittle'
 import { crash, replay, seedFor, worldOf } from '../sim/fleets.ts'
 
-const patient = { timeout: 3_600_000 }
+const longTimeout = { timeout: 3_600_000 }
 
-test('S68 of a million nodes a crash reaches the first stage only', patient, (t) => {
+test('S68 with a million nodes, a crashing release reaches only the first stage', longTimeout, (t) => {
   const seed = seedFor(1)
   const nodes = 1_000_000
-  const story = worldOf({ seed, nodes, effect: crash(100) }).run()
-  t.is(story.ending, 'halted', replay(seed))
-  t.is(story.stage, 1, replay(seed))
-  // the size of a first stage of 5 % is a draw
-  t.ok(story.exposed <= 50_000 + 3.5 * Math.sqrt(50_000), `${story.exposed}; ${replay(seed)}`)
-  t.is(story.upgraded, 0, `all of them took it back; ${replay(seed)}`)
+  const result = worldOf({ seed, nodes, effect: crash(100) }).run()
+  t.is(result.ending, 'halted', replay(seed))
+  t.is(result.stage, 1, replay(seed))
+  // The size of the 5% stage is random.
+  t.ok(result.exposed <= 50_000 + 3.5 * Math.sqrt(50_000), `${result.exposed}; ${replay(seed)}`)
+  t.is(result.upgraded, 0, `all nodes rolled back; ${replay(seed)}`)
 })

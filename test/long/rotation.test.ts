@@ -14,10 +14,10 @@ import {
   type World
 } from '../e2e/world.ts'
 
-const secret = ['--passphrase-fd', '3']
+const passphraseFlags = ['--passphrase-fd', '3']
 
 test(
-  'a second trust replaces a signer while a release is rolled out, and the rollout ends',
+  'a rollout completes when a new trust replaces a signer midway',
   { timeout: 240_000 },
   async (t) => {
     const world = await openWorld(t, 4)
@@ -29,16 +29,16 @@ test(
     const t2 = ceremony.file('t2.req')
     const roles = ['root', 'release', 'brake']
     const card = ceremony.file('signer-d.card')
-    const moves = roles.flatMap((role) => [
+    const changes = roles.flatMap((role) => [
       '--drop',
       `${role}=signer-b`,
       '--add',
       `${role}=${card}`
     ])
-    await publish(a, ['trust', 'propose', ...moves, '-o', t2])
-    const answers = ['a', 'c'].map((who) => ceremony.file(`t2.${who}.sig`))
-    await publish(a, ['sign', t2, ...secret, '-o', answers[0]!])
-    await publish(c, ['sign', t2, ...secret, '-o', answers[1]!])
+    await publish(a, ['trust', 'propose', ...changes, '-o', t2])
+    const answers = ['a', 'c'].map((signer) => ceremony.file(`t2.${signer}.sig`))
+    await publish(a, ['sign', t2, ...passphraseFlags, '-o', answers[0]!])
+    await publish(c, ['sign', t2, ...passphraseFlags, '-o', answers[1]!])
 
     const r2 = await ceremony.release(second, { plan, seeds: 2 })
     await until(fleet, 'the first node', () => fleet.members.some(runs(second)))
@@ -60,15 +60,16 @@ test(
     )
     t.ok(
       fleet.members.every(({ status }) => status?.trust?.version === 1),
-      'nothing went out'
+      'nothing was published'
     )
 
-    // Who comes signs the same statements, without having joined; the trust takes them along.
+    // The new signer co-signs the releases without joining. The signatures are committed with the
+    // trust.
     const signed: string[] = []
     for (const index of [1, 2]) {
       const signature = ceremony.file(`r${index}.d.sig`)
       const request = ceremony.file(`r${index}.req`)
-      await publish(d, ['sign', request, ...secret, '-o', signature])
+      await publish(d, ['sign', request, ...passphraseFlags, '-o', signature])
       signed.push(signature)
     }
     await publish(a, [...commit.slice(0, 2), ...signed, ...commit.slice(2)])
@@ -82,7 +83,7 @@ test(
   }
 )
 
-/** A fourth signer with keys of their own; only the card travels. */
+/** Creates a fourth signer and exports the public card. */
 async function newSigner({ root, ceremony }: World): Promise<Person> {
   const person = { home: join(root, 'signer-d'), passphrase: 'pass phrase of signer-d' }
   await mkdir(person.home)
@@ -94,7 +95,7 @@ async function newSigner({ root, ceremony }: World): Promise<Person> {
     'signer-d',
     '--memory',
     '64MiB',
-    ...secret,
+    ...passphraseFlags,
     '-o',
     card
   ])

@@ -13,7 +13,7 @@ interface Manifest {
   readonly optionalDependencies?: Record<string, string>
 }
 
-const needs = (one: Manifest) => ({ ...one.dependencies, ...one.optionalDependencies })
+const needs = (pkg: Manifest) => ({ ...pkg.dependencies, ...pkg.optionalDependencies })
 const declared = needs(JSON.parse(readFileSync('package.json', 'utf8')) as Manifest)
 const lock = JSON.parse(readFileSync('package-lock.json', 'utf8')) as {
   packages: Record<string, Manifest>
@@ -35,8 +35,8 @@ test('doctor checks every addon that is shipped', (t) => {
 test('every addon, and every package that can pull one in, is pinned and installed once', (t) => {
   const names = new Set(Object.keys(addons))
   for (const name of names) {
-    for (const one of shipped) if (name in needs(one.manifest)) names.add(one.name)
-    const versions = shipped.filter((one) => one.name === name).map((one) => one.manifest.version)
+    for (const pkg of shipped) if (name in needs(pkg.manifest)) names.add(pkg.name)
+    const versions = shipped.filter((pkg) => pkg.name === name).map((pkg) => pkg.manifest.version)
     t.is(versions.join(), declared[name], name)
   }
   t.ok(names.has('hypercore') && names.has('corestore'), 'including those with private API in use')

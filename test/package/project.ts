@@ -2,24 +2,23 @@ import { spawnSync } from 'node:child_process'
 import { mkdirSync, readFileSync, symlinkSync, writeFileSync } from 'node:fs'
 import { dirname, join, resolve } from 'node:path'
 
-interface Locked {
+interface LockEntry {
   readonly dev?: boolean
   readonly version?: string
   readonly [key: string]: unknown
 }
 
 interface Lock {
-  readonly packages: Readonly<Record<string, Locked>>
+  readonly packages: Readonly<Record<string, LockEntry>>
 }
 
 /**
- * An empty project with the packed package installed, as `npm install upswell` leaves it, without a
- * network: the versions are those of our lockfile, from the cache of npm. Where that lacks one, the
- * packages are linked from here. Returns which way was taken.
+ * Installs the packed package into an empty project, offline, with the lockfile's versions from the
+ * npm cache. Falls back to symlinks if the cache is incomplete. Returns the method used.
  */
 export function installPacked(folder: string): 'npm' | 'linked' {
   mkdirSync(folder, { recursive: true })
-  // The build is there already; `prepack` would take it away from the tests beside this one.
+  // Skip `prepack`, which would delete the build that other tests are using.
   npm(resolve('.'), ['pack', '--ignore-scripts', '--silent', '--pack-destination', folder])
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
   const tarball = `upswell-${version}.tgz`
@@ -27,7 +26,7 @@ export function installPacked(folder: string): 'npm' | 'linked' {
   const dependencies = { upswell: `file:${tarball}` }
   const project = { name: 'mine', version: '1.0.0', dependencies }
   const { '': own, ...others } = lock.packages
-  const needed = Object.entries(others).filter(([, one]) => one.dev !== true)
+  const needed = Object.entries(others).filter(([, entry]) => entry.dev !== true)
   const packages = {
     '': project,
     ...Object.fromEntries(needed),
@@ -45,7 +44,7 @@ export function installPacked(folder: string): 'npm' | 'linked' {
   )
   const flags = ['--offline', '--ignore-scripts', '--no-audit', '--no-fund', '--silent']
   if (tryNpm(folder, ['ci', ...flags]).status === 0) return 'npm'
-  link(
+  installByLinking(
     folder,
     tarball,
     needed.map(([path]) => path)
@@ -53,13 +52,13 @@ export function installPacked(folder: string): 'npm' | 'linked' {
   return 'linked'
 }
 
-function link(folder: string, tarball: string, paths: readonly string[]): void {
+function installByLinking(folder: string, tarball: string, paths: readonly string[]): void {
   const own = join(folder, 'node_modules', 'upswell')
   mkdirSync(own, { recursive: true })
   const args = ['-xzf', join(folder, tarball), '--strip-components=1', '-C', own]
   const { status, stderr } = spawnSync('tar', args, { encoding: 'utf8' })
   if (status !== 0) throw new Error(stderr)
-  for (const path of paths.filter((one) => one.lastIndexOf('node_modules/') === 0)) {
+  for (const path of paths.filter((entry) => entry.lastIndexOf('node_modules/') === 0)) {
     mkdirSync(dirname(join(folder, path)), { recursive: true })
     symlinkSync(resolve(path), join(folder, path))
   }

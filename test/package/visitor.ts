@@ -6,12 +6,12 @@ import { startScript, stop } from '../demo/proc.ts'
 import { isShown } from '../docs/page.ts'
 import { reservePort } from '../tools/ports.ts'
 
-/** Whatever a page shows comes about by then, on the slowest machine. */
-const withinMs = 180_000
-/** Where the publisher can be reached, once all of it is written. */
+/** Generous enough for slow machines. */
+const timeoutMs = 180_000
+/** Matches the publisher's address once it has been logged in full. */
 const address = /127\.0\.0\.1:\d+#([a-z0-9]{52})\b/
 
-/** Somebody who types what a page says, in a project with the package installed. */
+/** Runs a guide's commands in a project that has the package installed. */
 export class Visitor {
   readonly #project: string
   readonly #env: NodeJS.ProcessEnv
@@ -31,39 +31,39 @@ export class Visitor {
     return new Visitor(project, { peers, app: await reservePort() })
   }
 
-  /** What a command says on both outputs; its exit number with the error it ends with. */
+  /** Runs a command and returns its exit code and combined output. */
   run(command: string): { readonly exit: number | null; readonly said: string } {
     const options = { cwd: this.#project, env: this.#env, encoding: 'utf8' } as const
-    const { stdout, stderr, status } = spawnSync('bash', ['-ec', this.#here(command)], options)
+    const { stdout, stderr, status } = spawnSync('bash', ['-ec', this.#substitute(command)], options)
     return { exit: status, said: stdout + stderr }
   }
 
-  /** Types a command again until it says what the page shows; throws when it never does. */
+  /** Repeats a command until its output matches, or throws on timeout. */
   async sees(command: string, expected: string): Promise<void> {
-    let answer = ''
+    let output = ''
     await until(
       async () => {
-        // What a person reads in a browser.
-        const [, url] = /^curl (.*)/.exec(this.#here(command)) ?? []
-        answer = url === undefined ? this.run(command).said : await read(url)
-        return isShown(answer, expected)
+        // Use fetch, so that curl is not required.
+        const [, url] = /^curl (.*)/.exec(this.#substitute(command)) ?? []
+        output = url === undefined ? this.run(command).said : await fetchText(url)
+        return isShown(output, expected)
       },
-      () => `${command} says ${answer}\n${this.#logs()}`
+      () => `${command} printed ${output}\n${this.#logs()}`
     )
   }
 
-  /** A whole block; what runs until it is stopped goes on when this settles. */
+  /** Runs a shell block. A final long-running command is left in the background. */
   async types(block: string): Promise<{ readonly exit: number | null; readonly said: string }> {
     const { now, stays } = split(block)
-    // Ctrl-C, before the next version is made.
+    // The guide has the reader press Ctrl-C before building the next version.
     if (now.includes('sed -i') && this.#publisher !== null) await stop(this.#publisher, 8_000)
-    const done = this.run(typed(now))
+    const done = this.run(nonInteractive(now))
     if (stays !== null && done.exit === 0) await this.#start(stays)
     return done
   }
 
   async #start(command: string): Promise<void> {
-    const [program = '', ...args] = splitCommand(this.#here(command))
+    const [program = '', ...args] = splitCommand(this.#substitute(command))
     const bin = join(this.#project, 'node_modules/upswell/dist/bin')
     const options = { cwd: this.#project, env: this.#env, logFile: this.#log(program) }
     const child = startScript(join(bin, `${program}.js`), args, options)
@@ -75,8 +75,8 @@ export class Visitor {
     )
   }
 
-  /** Without `npx`, since `PATH` finds the programs; on free ports, with the real key. */
-  #here(text: string): string {
+  /** Drops `npx` and substitutes free ports and the real key. */
+  #substitute(text: string): string {
     const key = address.exec(this.#read('ota-publish'))?.[1] ?? 'KEY'
     return text
       .replaceAll('npx ', '')
@@ -97,7 +97,7 @@ export class Visitor {
     }
   }
 
-  /** The end of what both programs logged, for whoever reads why it failed. */
+  /** The tail of both logs, for failure messages. */
   #logs(): string {
     const lines = ['ota-publish', 'ota-node'].flatMap((program) =>
       this.#read(program).trimEnd().split('\n').slice(-20)
@@ -106,7 +106,7 @@ export class Visitor {
   }
 }
 
-/** A block, and the command at its end that runs until it is stopped. */
+/** Separates a final long-running command from the rest of a block. */
 function split(text: string): { readonly now: string; readonly stays: string | null } {
   const lines = text.trimEnd().split('\n')
   const last = lines.at(-1) ?? ''
@@ -114,21 +114,21 @@ function split(text: string): { readonly now: string; readonly stays: string | n
   return { now: lines.slice(0, -1).join('\n'), stays: last }
 }
 
-/** What a person types at a terminal when a pass phrase or a yes is asked for. */
-function typed(text: string): string {
-  const asks = /^(?:npx )?ota-publish (?:init|invite|sign) .*$/gm
-  return text.replaceAll(asks, '$& -y --passphrase-fd 3 3<pass')
+/** Adds flags that answer the passphrase and confirmation prompts. */
+function nonInteractive(text: string): string {
+  const prompting = /^(?:npx )?ota-publish (?:init|invite|sign) .*$/gm
+  return text.replaceAll(prompting, '$& -y --passphrase-fd 3 3<pass')
 }
 
-async function until(reached: () => boolean | Promise<boolean>, seen: () => string): Promise<void> {
-  const endMs = performance.now() + withinMs
+async function until(reached: () => boolean | Promise<boolean>, describe: () => string): Promise<void> {
+  const endMs = performance.now() + timeoutMs
   while (!(await reached())) {
-    if (performance.now() > endMs) throw new Error(`it did not come about: ${seen()}`)
+    if (performance.now() > endMs) throw new Error(`timed out: ${describe()}`)
     await new Promise((resolve) => setTimeout(resolve, 250))
   }
 }
 
-async function read(url: string): Promise<string> {
+async function fetchText(url: string): Promise<string> {
   try {
     return await (await fetch(url)).text()
   } catch (error) {

@@ -7,13 +7,13 @@ import { installPacked } from './project.ts'
 import { Visitor } from './visitor.ts'
 
 /**
- * Installs the packed package into an empty project, runs the first example of the README there,
- * and follows docs/start.md, to its end or to the heading `before`. Gives how many commands it ran.
+ * Installs the packed package, runs the README's first example and follows docs/start.md up to the
+ * heading `before`, if given. Returns the number of commands run.
  */
 export async function followPages(t: TestContext, before: string | null = null): Promise<number> {
   const startedMs = performance.now()
-  const lap = (what: string): void =>
-    t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${what}`)
+  const lap = (step: string): void =>
+    t.comment(`${Math.round((performance.now() - startedMs) / 1_000)} s: ${step}`)
   const project = join(await t.tmp(), 'mine')
   lap(`installed by ${installPacked(project)}`)
   const packed = join(project, 'node_modules/upswell')
@@ -21,25 +21,25 @@ export async function followPages(t: TestContext, before: string | null = null):
   t.is(lint.status, 0, `publint: ${String(lint.stdout)}${String(lint.stderr)}`)
   process.once('exit', killAll)
   t.teardown(async () => await stopAll(), { order: -1 })
-  const visitor = await Visitor.come(project)
+  const shell = await Visitor.come(project)
 
   const [first] = readPage('README.md').filter((part) => part.tag === 'shown')
-  const { said } = visitor.run(`${first?.command} 2>/dev/null`)
-  t.is(shape(said), shape(first?.expected ?? ''), 'the first example of the README')
+  const { said } = shell.run(`${first?.command} 2>/dev/null`)
+  t.is(normalize(said), normalize(first?.expected ?? ''), 'the first example of the README')
   t.ok(said.includes('halted in stage 1'), 'a bad release is halted')
   lap('the first example')
 
   let followed = 0
   for (const part of readPage('docs/start.md', before)) {
     if (part.tag === 'shown') {
-      await visitor.sees(part.command, part.expected)
+      await shell.sees(part.command, part.expected)
       t.pass(part.command)
       followed++
       lap(part.command)
     }
     if (part.tag !== 'block' || part.language !== 'sh' || part.text.startsWith('npm ')) continue
     const [title = ''] = part.text.split('\n')
-    const { exit, said: error } = await visitor.types(part.text)
+    const { exit, said: error } = await shell.types(part.text)
     t.is(exit, 0, exit === 0 ? title : error)
     followed++
     lap(title)
@@ -47,8 +47,8 @@ export async function followPages(t: TestContext, before: string | null = null):
   return followed
 }
 
-/** The first two lines with any numbers in them: a gate that learns ends the story elsewhere. */
-function shape(text: string): string {
+/** The first two lines with numbers masked, because they change when the gate is tuned. */
+function normalize(text: string): string {
   const lines = text.split('\n').slice(0, 2)
   return lines.join('\n').replaceAll(/[\d.]+/g, '#')
 }

@@ -1,4 +1,4 @@
-// A signer's journal on a real disk, and the lines people pass on.
+// Tests the signing journal on a real disk, the line encoding and threshold checks.
 import test from 'brittle'
 import { appendFileSync, readFileSync } from 'node:fs'
 import { realClock } from '../../lib/host/clock.ts'
@@ -17,7 +17,7 @@ import { codeOf } from '../tools/refusal.ts'
 const id = (byte: number) => new Uint8Array(32).fill(byte)
 const place = { slot: 'trust x 2', text: 'trust 2' }
 
-async function deskAt(home: string): Promise<Desk> {
+async function createContext(home: string): Promise<Desk> {
   const disk = realDisk()
   const places = placesIn(home)
   await disk.makeFolder(places.keys)
@@ -26,24 +26,24 @@ async function deskAt(home: string): Promise<Desk> {
 
 test('a number is signed for one statement only, also after a restart (S98)', async (t) => {
   const home = await t.tmp()
-  const first = await deskAt(home)
+  const first = await createContext(home)
   await journalSignature(first, 'a', { id: id(1), places: [place] })
   await journalSignature(first, 'a', { id: id(1), places: [place] })
-  const second = await deskAt(home)
+  const second = await createContext(home)
   const other = journalSignature(second, 'a', { id: id(2), places: [place] })
   t.is(await codeOf(other), 'EQUIVOCATION')
   t.is(await codeOf(journalSignature(second, 'b', { id: id(2), places: [place] })), null)
   const text = readFileSync(`${home}/keys/a.journal`, 'utf8')
-  t.is(text.split('\n').length, 2, 'the same statement twice is one line')
+  t.is(text.split('\n').length, 2, 'signing the same statement twice adds one line')
 })
 
-test('of two processes that sign one number at once, one is refused (S98)', async (t) => {
-  const desk = await deskAt(await t.tmp())
-  const { disk } = desk
-  // both have read the journal before either writes: the worst interleaving there is
+test('when two processes sign the same number concurrently, one is refused (S98)', async (t) => {
+  const context = await createContext(await t.tmp())
+  const { disk } = context
+  // Force the worst interleaving: both read the journal before either writes.
   const waiting: (() => void)[] = []
-  const held = {
-    ...desk,
+  const racing = {
+    ...context,
     disk: {
       ...disk,
       append: async (path: string, bytes: Uint8Array) => {
@@ -57,16 +57,16 @@ test('of two processes that sign one number at once, one is refused (S98)', asyn
   }
   const codes = await Promise.all(
     [1, 2].map(async (byte) => {
-      return await codeOf(journalSignature(held, 'a', { id: id(byte), places: [place] }))
+      return await codeOf(journalSignature(racing, 'a', { id: id(byte), places: [place] }))
     })
   )
   t.is(codes.filter((code) => code === null).length, 1, 'one signs')
   t.ok(codes.includes('EQUIVOCATION'), 'one does not')
-  const again = await codeOf(journalSignature(desk, 'a', { id: id(3), places: [place] }))
+  const again = await codeOf(journalSignature(context, 'a', { id: id(3), places: [place] }))
   t.is(again, 'EQUIVOCATION')
 })
 
-test('of controls a resume takes its number, the others stand under the one in force', (t) => {
+test('resume is the only control that reserves a number', (t) => {
   const control = (action: Control['action'], resume: number): Body => ({
     tag: 'control',
     control: {
@@ -91,38 +91,38 @@ test('of controls a resume takes its number, the others stand under the one in f
   t.ok(one?.text.startsWith('resume 1 of '))
 })
 
-test('the highest number that any key here signed is known', async (t) => {
-  const desk = await deskAt(await t.tmp())
-  t.is(await highestSigned(desk, id(1), { tag: 'trust' }), null)
+test('the highest signed number is found across all local keys', async (t) => {
+  const context = await createContext(await t.tmp())
+  t.is(await highestSigned(context, id(1), { tag: 'trust' }), null)
   for (const [label, version] of [
     ['a', 2],
     ['b', 5]
   ] as const) {
     const places = placesOf(id(1), { tag: 'trust', trust: trustOf(version, 3, 2) })
-    await journalSignature(desk, label, { id: id(version), places })
+    await journalSignature(context, label, { id: id(version), places })
   }
-  t.is(await highestSigned(desk, id(1), { tag: 'trust' }), 5)
-  t.is(await highestSigned(desk, id(2), { tag: 'trust' }), null, 'another network')
-  t.is(await highestSigned(desk, id(1), { tag: 'draw' }), null)
+  t.is(await highestSigned(context, id(1), { tag: 'trust' }), 5)
+  t.is(await highestSigned(context, id(2), { tag: 'trust' }), null, 'another network')
+  t.is(await highestSigned(context, id(1), { tag: 'draw' }), null)
 })
 
-test('a torn last line is dropped: no signature ever followed it', async (t) => {
-  const desk = await deskAt(await t.tmp())
-  await journalSignature(desk, 'a', { id: id(1), places: [place] })
-  appendFileSync(`${desk.places.keys}/a.journal`, 'torn')
-  await journalSignature(desk, 'a', { id: id(3), places: [{ slot: 's', text: 's' }] })
-  t.is(await codeOf(journalSignature(desk, 'a', { id: id(4), places: [place] })), 'EQUIVOCATION')
-  appendFileSync(`${desk.places.keys}/a.journal`, 'damaged\n')
-  const damaged = journalSignature(desk, 'a', { id: id(1), places: [place] })
+test('a truncated last line is dropped, and a damaged line is an error', async (t) => {
+  const context = await createContext(await t.tmp())
+  await journalSignature(context, 'a', { id: id(1), places: [place] })
+  appendFileSync(`${context.places.keys}/a.journal`, 'torn')
+  await journalSignature(context, 'a', { id: id(3), places: [{ slot: 's', text: 's' }] })
+  t.is(await codeOf(journalSignature(context, 'a', { id: id(4), places: [place] })), 'EQUIVOCATION')
+  appendFileSync(`${context.places.keys}/a.journal`, 'damaged\n')
+  const damaged = journalSignature(context, 'a', { id: id(1), places: [place] })
   t.is(await codeOf(damaged), 'JOURNAL_DAMAGED')
 })
 
-test('another draft of trust 1 is another network and takes no number', (t) => {
+test('trust 1 reserves no number, because each draft is a new network', (t) => {
   t.alike(placesOf(id(0), { tag: 'trust', trust: trustOf(1, 3, 2) }), [])
   t.is(placesOf(id(1), { tag: 'trust', trust: trustOf(2, 3, 2) }).length, 1)
 })
 
-test('a line is z-base-32 and nothing else', async (t) => {
+test('a line must be z-base-32', async (t) => {
   const bytes = new Uint8Array([1, 2, 3, 250])
   t.alike([...fromLine(toLine(bytes), 'x')], [...bytes])
   for (const text of ['', ' ', 'a b', 'ABC', 'yyyyyyl', '{}']) {
@@ -130,14 +130,14 @@ test('a line is z-base-32 and nothing else', async (t) => {
   }
 })
 
-test('a line that was broken on its way is read all the same', (t) => {
+test('a line wrapped in transit still decodes', (t) => {
   const bytes = new Uint8Array(100).fill(7)
   const line = new TextDecoder().decode(toLine(bytes))
   const broken = `${line.slice(0, 60)}\r\n  ${line.slice(60)}\n`
   t.alike([...fromLine(new TextEncoder().encode(broken), 'x')], [...bytes])
 })
 
-test('thresholds two disjoint groups can meet are refused, unless asked for (S95)', async (t) => {
+test('thresholds that two disjoint groups can meet need an override (S95)', async (t) => {
   const cases: readonly [number, number, boolean][] = [
     [1, 1, true],
     [2, 1, false],
@@ -155,7 +155,7 @@ test('thresholds two disjoint groups can meet are refused, unless asked for (S95
   await t.exception(() => checkThresholds(trustOf(1, 2, 3), true), /needs 3 of 2 keys/)
 })
 
-test('who may be lost is said in words', (t) => {
+test('the trust summary says how many signers may be lost', (t) => {
   t.ok(explainTrust(trustOf(1, 3, 2))[1]?.startsWith('you may lose 1 signer;'))
   t.ok(explainTrust(trustOf(1, 5, 3))[1]?.startsWith('you may lose 2 signers;'))
   t.is(warningsOf(trustOf(1, 3, 2)).length, 0)

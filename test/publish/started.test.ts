@@ -1,4 +1,4 @@
-// What a release starts must lie in its tree, where that can be told.
+// Tests the check that a release contains the program its start command names.
 import test from 'brittle'
 import type { TreeEntry } from '../../lib/artifact/manifest.ts'
 import { missingProgram } from '../../lib/publish/started.ts'
@@ -10,7 +10,7 @@ const tree = { entries: [file('bin/run'), file('main.js')] }
 
 const missing = (...start: string[]) => missingProgram({ start }, tree)
 
-test('a program or a script that is not in the tree is named, and nothing else', (t) => {
+test('only a program or script missing from the tree is reported', (t) => {
   for (const start of [
     ['node', 'main.js', 'other.js'],
     ['node', '--no-warnings', './main.js'],

@@ -1,12 +1,11 @@
-// Eras and votes reach a program that embeds the library: an era by a counter of its own begins at
-// the very call that tells it.
+// Tests era and vote events in a subscription.
 import test from 'brittle'
 import { makeEra, signEra } from '../tools/people.ts'
 import { testPolicy } from '../tools/policy.ts'
 import { codeOf, follow, next, patient } from './follower.ts'
 import { atOnce, World } from './world.ts'
 
-test('an era is announced, dated by a counter, and begins with it', patient, async (t) => {
+test('an era is announced, dated, and activated when its counter is reached', patient, async (t) => {
   const world = await World.found(t)
   const { id } = world.network
   const subscription = follow(t, world, { eras: ['mesh-2'] })
@@ -27,7 +26,7 @@ test('an era is announced, dated by a counter, and begins with it', patient, asy
   )
 })
 
-test('a release that asks for votes says how they stand; not everybody may', patient, async (t) => {
+test('vote tallies are emitted, and ineligible votes are rejected', patient, async (t) => {
   const world = await World.found(t)
   const policy = testPolicy({ ...atOnce, others: { ...atOnce.others, votesNeedPpm: 500_000 } })
   const { name } = await world.release(1, { 'index.html': 'one' }, { policy })
@@ -35,7 +34,7 @@ test('a release that asks for votes says how they stand; not everybody may', pat
   const subscription = follow(t, world)
   const votes = await next(subscription[Symbol.asyncIterator](), 'votes')
   t.alike([votes.release.id, votes.yes, votes.no], [name, 0, 0])
-  // The other one may come later.
+  // The second release may arrive later.
   while (subscription.releases().length < 2) await subscription.once('release')
   t.is(await codeOf(subscription.vote(plain.name, 'yes')), 'NOTHING_TO_DO')
   t.is(await codeOf(subscription.vote(name, 'yes')), 'NOT_ELIGIBLE')

@@ -1,3 +1,4 @@
+/** Tests subscribe() against a publisher on loopback. */
 import { existsSync, readFileSync } from 'node:fs'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -13,7 +14,7 @@ import { makeArtifact } from '../tools/people.ts'
 import { codeOf, follow, next, patient, platform } from './follower.ts'
 import { atOnce, World } from './world.ts'
 
-/** A swarm as an app makes its own. */
+/** Creates a swarm owned by the embedding app. */
 function appSwarm(dht: unknown): Hyperswarm {
   const keyPair = keyPairFromSeed(realDice().fill(alloc(32)))
   return new Hyperswarm({
@@ -26,7 +27,7 @@ function appSwarm(dht: unknown): Hyperswarm {
 }
 
 test(
-  'a program hears of a release, gets its turn, and has the bytes in its folder',
+  'a subscriber learns of a release, gets its turn and downloads it',
   patient,
   async (t) => {
     const world = await World.found(t)
@@ -40,7 +41,7 @@ test(
     t.is(admitted.release.bytes, 5)
     const turn = await next(events, 'turn')
     t.is(turn.release.id, first.name)
-    t.ok(turn.first, 'nothing ran before: outside the plan')
+    t.ok(turn.first, 'a first install bypasses the plan')
 
     const folder = world.folder('one')
     await subscription.fetch(first.name, folder)
@@ -54,7 +55,7 @@ test(
   }
 )
 
-test('a running release that is aborted is halted, and its user goes back', patient, async (t) => {
+test('aborting the running release halts it and requests a rollback', patient, async (t) => {
   const world = await World.found(t)
   const first = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
   const second = await world.release(2, { 'index.html': 'two' }, { policy: atOnce })
@@ -64,7 +65,7 @@ test('a running release that is aborted is halted, and its user goes back', pati
   await earlier.close()
   const subscription = follow(t, world, { running: first.name })
   const events = subscription[Symbol.asyncIterator]()
-  t.is((await next(events, 'release')).release.id, first.name, 'older releases are told first')
+  t.is((await next(events, 'release')).release.id, first.name, 'older releases come first')
   const turn = await next(events, 'turn')
   t.is(turn.release.id, second.name)
   t.absent(turn.first, 'the first one runs')
@@ -73,13 +74,13 @@ test('a running release that is aborted is halted, and its user goes back', pati
   await world.abort(second.id)
   const halted = await next(events, 'halted')
   t.is(halted.release.id, second.name)
-  t.absent(halted.undo, 'nobody may start it')
-  t.ok((await next(events, 'halted')).undo, 'and who runs it goes back')
+  t.absent(halted.undo, 'the halt comes first')
+  t.ok((await next(events, 'halted')).undo, 'then the rollback request')
   t.is(await codeOf(subscription.fetch(second.name, world.folder('two'))), 'HALTED')
   t.absent(existsSync(world.folder('two')), 'nothing was written')
 })
 
-test('an own corestore is used and stays open', patient, async (t) => {
+test('a caller-supplied corestore is used and left open', patient, async (t) => {
   const world = await World.found(t)
   const first = await world.release(1, { 'index.html': 'one' })
   const store = new Corestore(world.folder('own-store'))
@@ -92,36 +93,36 @@ test('an own corestore is used and stays open', patient, async (t) => {
   const named: object = { name: 'of the app' }
   const core = store.get(named)
   await core.ready()
-  t.ok(core.writable, 'the app goes on with it')
+  t.ok(core.writable, 'the app can still use it')
 })
 
 test(
-  'an own swarm is used beside the app, and goes on after the subscription',
+  'a caller-supplied swarm is shared and left open',
   patient,
   async (t) => {
     const testnet = await createTestnet(4)
     t.teardown(() => testnet.destroy(), { order: 9 })
     const world = await World.found(t, testnet.bootstrap)
     const first = await world.release(1, { 'index.html': 'one' })
-    const [mine, other] = [appSwarm(testnet.createNode()), appSwarm(testnet.createNode())]
-    t.teardown(() => Promise.all([mine.destroy(), other.destroy()]), { order: 1 })
+    const [swarm, other] = [appSwarm(testnet.createNode()), appSwarm(testnet.createNode())]
+    t.teardown(() => Promise.all([swarm.destroy(), other.destroy()]), { order: 1 })
     const chat = { server: true, client: true }
     const topic = hash([fromText('a chat of the app')])
-    const met = new Promise<Connection>((resolve) => mine.on('connection', resolve))
+    const connected = new Promise<Connection>((resolve) => swarm.on('connection', resolve))
     await other.join(topic, chat).refresh()
-    await mine.join(topic, chat).refresh()
-    const friend = await met
-    const subscription = follow(t, world, { swarm: mine })
+    await swarm.join(topic, chat).refresh()
+    const connection = await connected
+    const subscription = follow(t, world, { swarm })
     await next(subscription[Symbol.asyncIterator](), 'turn')
     await subscription.fetch(first.name, world.folder('one'))
     t.is(readFileSync(world.folder('one/index.html'), 'utf8'), 'one')
     await subscription.close()
-    t.absent(friend.destroyed, 'a connection that is not ours was left alone')
+    t.absent(connection.destroyed, "the app's connection stays open")
   }
 )
 
 test(
-  'bytes that are not for this platform, or of no release, are refused by code',
+  'fetch rejects another platform, a malformed id and an unknown release',
   patient,
   async (t) => {
     const world = await World.found(t)
@@ -131,29 +132,29 @@ test(
     t.is(release.bytes, null)
     t.is(await codeOf(subscription.fetch(other.name, world.folder('x'))), 'NOT_ELIGIBLE')
     t.is(await codeOf(subscription.fetch('zz', world.folder('x'))), 'USAGE')
-    const nobody = world.join.slice(0, 52)
-    t.is(await codeOf(subscription.fetch(nobody, world.folder('x'))), 'THRESHOLD_NOT_MET')
+    const unknownId = world.join.slice(0, 52)
+    t.is(await codeOf(subscription.fetch(unknownId, world.folder('x'))), 'THRESHOLD_NOT_MET')
   }
 )
 
-test('a signal ends the subscription, its iteration and a fetch under way', patient, async (t) => {
+test('an abort signal ends the subscription, its iterator and a pending fetch', patient, async (t) => {
   const world = await World.found(t)
-  const held = await world.publish(1, [makeArtifact(1, platform)])
-  const ending = new AbortController()
-  const subscription = follow(t, world, { signal: ending.signal })
+  const unseeded = await world.publish(1, [makeArtifact(1, platform)])
+  const controller = new AbortController()
+  const subscription = follow(t, world, { signal: controller.signal })
   const events = subscription[Symbol.asyncIterator]()
   await next(events, 'release')
-  const fetching = codeOf(subscription.fetch(held.name, world.folder('x')))
-  ending.abort()
-  t.ok((await fetching).includes('Abort'), 'nobody held those bytes; the wait ended')
+  const fetching = codeOf(subscription.fetch(unseeded.name, world.folder('x')))
+  controller.abort()
+  t.ok((await fetching).includes('Abort'), 'the pending fetch was aborted')
   let last = await events.next()
   while (last.done !== true) last = await events.next()
   t.pass('the iteration ended')
   await subscription.close()
-  t.is(await codeOf(subscription.fetch(held.name, world.folder('x'))), 'USAGE', 'it is over')
+  t.is(await codeOf(subscription.fetch(unseeded.name, world.folder('x'))), 'USAGE', 'closed')
 })
 
-test('what cannot be opened is told by ready and by the iteration', patient, async (t) => {
+test('a startup error rejects both ready() and the iterator', patient, async (t) => {
   const world = await World.found(t)
   await t.exception(
     () => subscribe({ network: 'zz', folder: world.folder('x') }),

@@ -1,3 +1,4 @@
+/** Helpers for creating subscriptions and awaiting their events. */
 import type { TestContext } from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import {
@@ -8,22 +9,22 @@ import {
 } from '../../lib/index.ts'
 import type { World } from './world.ts'
 
-/** Real sockets on a busy machine. */
+/** Allows for real sockets on a busy machine. */
 export const patient = { timeout: 120_000 }
 export const platform = 'linux-x64'
 
-/** A program on the network of `world`, gone after the test. */
+/** Subscribes to the publisher's network, and closes at teardown. */
 export function follow(
   t: TestContext,
-  world: World,
+  publisher: World,
   options: Partial<SubscribeOptions> = {}
 ): Subscription {
   const subscription = subscribe({
-    network: world.join,
-    folder: world.folder('follower'),
+    network: publisher.join,
+    folder: publisher.folder('follower'),
     platform,
     host: '127.0.0.1',
-    peers: [world.address],
+    peers: [publisher.address],
     bootstrap: [],
     ...options
   })
@@ -31,7 +32,7 @@ export function follow(
   return subscription
 }
 
-/** The next event with this tag; others are let pass. */
+/** Returns the next event with this tag, skipping others. */
 export async function next<T extends SubscriptionEvent['tag']>(
   events: AsyncIterator<SubscriptionEvent>,
   tag: T
@@ -39,12 +40,12 @@ export async function next<T extends SubscriptionEvent['tag']>(
   for (;;) {
     const { value, done } = await events.next()
     if (done === true) throw new Error(`no ${tag} before the end`)
-    // Cast: a tag names one member of the union.
+    // The tag identifies the union member.
     if (value.tag === tag) return value as Extract<SubscriptionEvent, { tag: T }>
   }
 }
 
-/** Code of what a promise rejects with; `none` if it does not. */
+/** Returns the error code a promise rejects with, or `none`. */
 export async function codeOf(promise: Promise<unknown>): Promise<string> {
   try {
     await promise

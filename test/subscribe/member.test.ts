@@ -1,5 +1,4 @@
-// A program that embeds the library and has an invite takes its turn like a node, and the fleet
-// hears how it fares.
+// A subscriber with an invite takes part in rollouts and reports its results like a node.
 import test from 'brittle'
 import { fromName } from '../../lib/trust/names.ts'
 import { afterFailed, afterRunning } from '../../lib/subscribe/trial.ts'
@@ -9,7 +8,7 @@ import { noEras } from '../../lib/rollout/eras/step.ts'
 import { codeOf, follow, next, patient } from './follower.ts'
 import { atOnce, World } from './world.ts'
 
-test('what a member says of a release that fails reaches the fleet', patient, async (t) => {
+test("a member's failure report reaches the fleet", patient, async (t) => {
   const world = await World.found(t)
   const first = await world.release(1, { 'index.html': 'one' }, { policy: atOnce })
   const subscription = follow(t, world, { running: first.name, invite: world.invite() })
@@ -28,13 +27,13 @@ test('what a member says of a release that fails reaches the fleet', patient, as
   subscription.running(second.name)
   subscription.failed(second.name, 'crash')
   await world.reported(second.id, ({ result, tries }) => result === 'ok' && tries === 1)
-  t.pass('where one node decides, a first failure is told as a try that is repeated')
+  t.pass('when one node decides, the first failure is reported as a retry')
   subscription.failed(second.name, 'crash')
   await world.reported(second.id, ({ result }) => result === 'fail')
   t.pass('the second one counts')
 })
 
-test('an invite that is cut or full is refused before anything is joined', patient, async (t) => {
+test('a malformed invite or out-of-range slot is rejected', patient, async (t) => {
   const world = await World.found(t)
   const invite = world.invite(2)
   const ready = (text: string, slot = 0) =>
@@ -45,7 +44,7 @@ test('an invite that is cut or full is refused before anything is joined', patie
   t.is(await ready(invite, 1), 'none')
 })
 
-const nothing: Remembered = {
+const emptyState: Remembered = {
   running: null,
   previous: null,
   trial: null,
@@ -55,32 +54,32 @@ const nothing: Remembered = {
   rollout: emptyMemory,
   kept: []
 }
-const [one, two] = ['y'.repeat(52), `b${'y'.repeat(51)}`]
+const [oldId, newId] = ['y'.repeat(52), `b${'y'.repeat(51)}`]
 const at = { nowMs: 5_000, resume: 0 }
 
-test('a switch is a trial, a first install and a way back are none', (t) => {
-  t.is(fromName(two).byteLength, 32)
-  const first = { ...nothing, ...afterRunning(nothing, one, at) }
-  t.alike([first.running, first.trial], [one, null], 'there was nothing to compare with')
-  const second = { ...first, ...afterRunning(first, two, at) }
+test('an upgrade starts a trial; a first install or rollback does not', (t) => {
+  t.is(fromName(newId).byteLength, 32)
+  const first = { ...emptyState, ...afterRunning(emptyState, oldId, at) }
+  t.alike([first.running, first.trial], [oldId, null], 'there was nothing to compare with')
+  const second = { ...first, ...afterRunning(first, newId, at) }
   t.is(second.trial?.state, 'running')
   t.is(second.trial?.startedMs, at.nowMs)
-  const back = { ...second, ...afterRunning(second, one, at) }
-  t.alike([back.running, back.trial], [one, null])
+  const rolledBack = { ...second, ...afterRunning(second, oldId, at) }
+  t.alike([rolledBack.running, rolledBack.trial], [oldId, null])
 })
 
-test('a release that failed is left, remembered, and its tries are counted', (t) => {
-  const first = { ...nothing, ...afterRunning(nothing, one, at) }
-  const second = { ...first, ...afterRunning(first, two, at) }
-  const said = { release: two, cause: 'crash' } as const
-  const failed = { ...second, ...afterFailed(second, said, at) }
-  t.alike([failed.running, failed.failed], [one, [two]])
+test('a failed release is rolled back and recorded with its attempt count', (t) => {
+  const first = { ...emptyState, ...afterRunning(emptyState, oldId, at) }
+  const second = { ...first, ...afterRunning(first, newId, at) }
+  const failure = { release: newId, cause: 'crash' } as const
+  const failed = { ...second, ...afterFailed(second, failure, at) }
+  t.alike([failed.running, failed.failed], [oldId, [newId]])
   t.alike(
     [failed.trial?.state, failed.trial?.cause, failed.trial?.tries],
     ['failed', 'crash-loop', 1]
   )
-  const again = { ...failed, ...afterRunning(failed, two, at) }
-  t.is(again.trial?.tries, 1, 'a second try knows of the first')
-  const twice = { ...again, ...afterFailed(again, { ...said, cause: 'health' }, at) }
-  t.alike([twice.trial?.tries, twice.failed], [2, [two]])
+  const again = { ...failed, ...afterRunning(failed, newId, at) }
+  t.is(again.trial?.tries, 1, 'a retry keeps the count')
+  const twice = { ...again, ...afterFailed(again, { ...failure, cause: 'health' }, at) }
+  t.alike([twice.trial?.tries, twice.failed], [2, [newId]])
 })

@@ -1,3 +1,4 @@
+/** Tests a subscription's persisted key and state file. */
 import test from 'brittle'
 import { equal, fromText, toText } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -13,16 +14,16 @@ const raw = { format: 'raw' } as const
 const dice = realDice()
 const release = toName(idOf(1))
 
-test('a subscription keeps its place in the order over a restart', async (t) => {
+test('a subscription keeps its key across a restart', async (t) => {
   const disk = new MemoryDisk()
   const first = await openIdentity({ disk, dice, nowMs: 0 }, 'home', raw)
   const second = await openIdentity({ disk: disk.fork(), dice, nowMs: 0 }, 'home', raw)
   t.ok(equal(first.pair.key, second.pair.key), 'the same key')
   const other = await openIdentity({ disk: new MemoryDisk(), dice, nowMs: 0 }, 'home', raw)
-  t.absent(equal(first.pair.key, other.pair.key), 'another home has another')
+  t.absent(equal(first.pair.key, other.pair.key), 'another home gets a different key')
 })
 
-test('a key file of another length is refused, and not replaced', async (t) => {
+test('a key file of the wrong length is rejected and left intact', async (t) => {
   const disk = new MemoryDisk()
   await disk.writeDurable('home/node.key', fromText('short'))
   await t.exception(
@@ -32,71 +33,71 @@ test('a key file of another length is refused, and not replaced', async (t) => {
   t.is(toText((await disk.read('home/node.key'))!), 'short')
 })
 
-test('what the app said it runs is there after a restart', async (t) => {
+test('the running and previous releases survive a restart', async (t) => {
   const disk = new MemoryDisk()
-  const memory = await Memory.open(disk, silent, 'home')
-  memory.set({ running: release })
-  memory.set({ running: null, previous: release })
-  await memory.close()
-  const again = await Memory.open(disk.fork(), silent, 'home')
-  t.is(again.value.running, null)
-  t.is(again.value.previous, release)
+  const state = await Memory.open(disk, silent, 'home')
+  state.set({ running: release })
+  state.set({ running: null, previous: release })
+  await state.close()
+  const reopened = await Memory.open(disk.fork(), silent, 'home')
+  t.is(reopened.value.running, null)
+  t.is(reopened.value.previous, release)
 })
 
-test('S104 brakes and beacons are there after a restart, with when they were heard', async (t) => {
+test('S104 brakes and beacons survive a restart with their receipt times', async (t) => {
   const disk = new MemoryDisk()
-  const memory = await Memory.open(disk, silent, 'home')
+  const state = await Memory.open(disk, silent, 'home')
   const kept = [{ wire: Uint8Array.of(1, 50, 255), receivedMs: 1_760_000_000_000 }]
-  memory.set({ kept })
-  await memory.close()
-  const again = await Memory.open(disk.fork(), silent, 'home')
-  t.alike([...again.value.kept[0]!.wire], [1, 50, 255])
-  t.is(again.value.kept[0]?.receivedMs, 1_760_000_000_000)
-  const { rollout } = again.value
+  state.set({ kept })
+  await state.close()
+  const reopened = await Memory.open(disk.fork(), silent, 'home')
+  t.alike([...reopened.value.kept[0]!.wire], [1, 50, 255])
+  t.is(reopened.value.kept[0]?.receivedMs, 1_760_000_000_000)
+  const { rollout } = reopened.value
   const earlier = { v: 1, running: null, previous: null, rollout }
   await disk.writeDurable('home/memory.json', fromText(JSON.stringify(earlier)))
   const old = await Memory.open(disk.fork(), silent, 'home')
-  t.alike(old.value.kept, [], 'an earlier version kept none')
-  for (const odd of ['"x"', '[["zz",1]]', '[["01","now"]]', '[7]']) {
-    const text = JSON.stringify(earlier).replace('{', `{"kept":${odd},`)
+  t.alike(old.value.kept, [], 'older files have no evidence')
+  for (const invalid of ['"x"', '[["zz",1]]', '[["01","now"]]', '[7]']) {
+    const text = JSON.stringify(earlier).replace('{', `{"kept":${invalid},`)
     await disk.writeDurable('home/memory.json', fromText(text))
-    const said: string[] = []
-    await Memory.open(disk.fork(), (event) => said.push(event), 'home')
-    t.alike(said, ['subscribe.memory-lost'], odd)
+    const logged: string[] = []
+    await Memory.open(disk.fork(), (event) => logged.push(event), 'home')
+    t.alike(logged, ['subscribe.memory-lost'], invalid)
   }
 })
 
 test('the same value is not written twice', async (t) => {
   const disk = new MemoryDisk()
-  const memory = await Memory.open(disk, silent, 'home')
-  memory.set({ running: release })
-  memory.set({ running: release })
-  await memory.close()
+  const state = await Memory.open(disk, silent, 'home')
+  state.set({ running: release })
+  state.set({ running: release })
+  await state.close()
   t.is(disk.journal.length, 1)
 })
 
-test('a damaged memory begins anew and says so', async (t) => {
+test('a corrupt state file is reset and logged', async (t) => {
   for (const text of ['', 'null', '{"v":2}', '{"v":1,"running":7}', '{"v":1,"running":"zz"}']) {
     const disk = new MemoryDisk()
     await disk.writeDurable('home/memory.json', fromText(text))
-    const said: string[] = []
-    const memory = await Memory.open(disk, (event) => said.push(event), 'home')
-    t.is(memory.value.running, null, text)
-    t.alike(said, ['subscribe.memory-lost'])
+    const logged: string[] = []
+    const state = await Memory.open(disk, (event) => logged.push(event), 'home')
+    t.is(state.value.running, null, text)
+    t.alike(logged, ['subscribe.memory-lost'])
   }
 })
 
-test('after a full disk the next write is tried all the same', async (t) => {
+test('writes resume after a full disk', async (t) => {
   const disk = new MemoryDisk()
-  const memory = await Memory.open(disk, silent, 'home')
+  const state = await Memory.open(disk, silent, 'home')
   disk.beforeWrite = () => {
     throw new OtaError('NO_SPACE', 'the disk is full')
   }
-  memory.set({ running: null, previous: release })
-  await memory.close()
+  state.set({ running: null, previous: release })
+  await state.close()
   disk.beforeWrite = silent
-  memory.set({ running: release })
-  await memory.close()
-  const again = await Memory.open(disk, silent, 'home')
-  t.is(again.value.running, release)
+  state.set({ running: release })
+  await state.close()
+  const reopened = await Memory.open(disk, silent, 'home')
+  t.is(reopened.value.running, release)
 })

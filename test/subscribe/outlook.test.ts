@@ -1,4 +1,4 @@
-// What a few named keys say reaches the program that follows: each change once, and no permission.
+// Beacons, brakes and attestations produce one subscription event per change.
 import test from 'brittle'
 import { HOUR, MINUTE } from '../../lib/base/units.ts'
 import { Pool } from '../../lib/crowd/pool.ts'
@@ -27,32 +27,32 @@ const network = foundNetwork({ roles })
 const release = signRelease(network.id, makeRelease(network.id))
 const name = toName(idOfStatement(release))
 
-interface World {
+interface Fixture {
   readonly believed: Believed
   readonly pool: Pool
-  /** Signs as person `n` at `atMs`, and offers it there and then. */
+  /** Signs evidence as signer `n` and offers it to the pool at `atMs`. */
   readonly say: (
     n: number,
     body: EvidenceBody,
     atMs: number,
     fields?: Partial<EvidenceDraft>
   ) => void
-  /** Looks at `atMs`; what was told since the last look. */
+  /** Polls at `atMs` and returns the new events. */
   readonly look: (atMs: number) => readonly SubscriptionEvent[]
 }
 
-async function world(): Promise<World> {
+async function setUp(): Promise<Fixture> {
   const node = await nodeOf(network)
   await node.take(release)
   const { believed } = node.authority
   const pool = new Pool(believed)
   pool.restore([], testNowMs)
   const events = new Events()
-  const heard: SubscriptionEvent[] = []
+  const received: SubscriptionEvent[] = []
   for (const tag of ['freshness', 'brake', 'attested'] as const) {
-    events.on(tag, (event) => heard.push(event))
+    events.on(tag, (event) => received.push(event))
   }
-  const outlook = new Outlook(events, 'linux-x64')
+  const emitter = new Outlook(events, 'linux-x64')
   return {
     believed,
     pool,
@@ -62,9 +62,9 @@ async function world(): Promise<World> {
       pool.offer(signEvidence(network.id, person(n), draft, Math.floor(atMs / 1_000)).wire, atMs)
     },
     look: (atMs) => {
-      heard.length = 0
-      outlook.look(pool, admittedReleases(believed, 'stable'), atMs)
-      return [...heard]
+      received.length = 0
+      emitter.look(pool, admittedReleases(believed, 'stable'), atMs)
+      return [...received]
     }
   }
 }
@@ -79,62 +79,62 @@ const brake: EvidenceBody = {
   brake: { reason: 'outage', severity: 0, evidence: idOf(6), note: '' }
 }
 
-test('S37 fresh, stale and frozen are told as they come, once each', async (t) => {
-  const { say, look, pool } = await world()
+test('S37 each freshness change is emitted once', async (t) => {
+  const { say: offer, look: poll, pool } = await setUp()
   const states = (atMs: number): readonly string[] =>
-    look(atMs).flatMap((event) => (event.tag === 'freshness' ? [event.freshness.state] : []))
-  say(8, beaconOf(), testNowMs, { subject: zeros })
+    poll(atMs).flatMap((event) => (event.tag === 'freshness' ? [event.freshness.state] : []))
+  offer(8, beaconOf(), testNowMs, { subject: zeros })
   t.alike(states(testNowMs), ['fresh'])
-  t.alike(states(testNowMs + MINUTE), [], 'no news')
+  t.alike(states(testNowMs + MINUTE), [], 'no change')
   t.alike(states(testNowMs + 2 * HOUR), ['stale'])
   t.alike(states(testNowMs + 25 * HOUR), ['frozen'])
-  say(8, beaconOf(), testNowMs + 26 * HOUR, { subject: zeros, seq: 2 })
+  offer(8, beaconOf(), testNowMs + 26 * HOUR, { subject: zeros, seq: 2 })
   t.alike(states(testNowMs + 26 * HOUR), ['fresh'])
   t.is(freshnessOf(pool, testNowMs + 27 * HOUR - 1).ageMs! >= HOUR - 1_000, true)
 })
 
-test('S40 what most beacons name and nobody shows is told as withheld', async (t) => {
-  const { say, look, pool } = await world()
-  say(8, beaconOf(idOf(77)), testNowMs, { subject: zeros })
-  const told = look(testNowMs).find(({ tag }) => tag === 'freshness')
-  t.is(told?.tag === 'freshness' && told.freshness.withheld, pool.claim(testNowMs)?.majority)
+test('S40 statements that most beacons name but no peer serves are reported as withheld', async (t) => {
+  const { say: offer, look: poll, pool } = await setUp()
+  offer(8, beaconOf(idOf(77)), testNowMs, { subject: zeros })
+  const emitted = poll(testNowMs).find(({ tag }) => tag === 'freshness')
+  t.is(emitted?.tag === 'freshness' && emitted.freshness.withheld, pool.claim(testNowMs)?.majority)
 })
 
-test('S104 a brake is told when it begins to act and when it ends', async (t) => {
-  const { say, look } = await world()
+test('S104 an event is emitted when a brake starts and when it ends', async (t) => {
+  const { say: offer, look: poll } = await setUp()
   const brakes = (atMs: number) =>
-    look(atMs).flatMap((event) =>
+    poll(atMs).flatMap((event) =>
       event.tag === 'brake' ? [[event.release.id, event.untilMs] as const] : []
     )
-  t.alike(brakes(testNowMs), [], 'nobody needs to hear that there is none')
-  say(1, brake, testNowMs, { ttlS: 3_600 })
+  t.alike(brakes(testNowMs), [], 'no event without a brake')
+  offer(1, brake, testNowMs, { ttlS: 3_600 })
   t.alike(brakes(testNowMs), [[name, testNowMs + HOUR]])
   t.alike(brakes(testNowMs + MINUTE), [])
   t.alike(brakes(testNowMs + HOUR + 1), [[name, null]])
 })
 
-test('a brake of a key without the role is nothing', async (t) => {
-  const { say, look } = await world()
-  say(4, brake, testNowMs)
+test('a brake from a key without the role is ignored', async (t) => {
+  const { say: offer, look: poll } = await setUp()
+  offer(4, brake, testNowMs)
   t.alike(
-    look(testNowMs).filter(({ tag }) => tag === 'brake'),
+    poll(testNowMs).filter(({ tag }) => tag === 'brake'),
     []
   )
 })
 
-test('S54 S55 builders are told by organisation, and a dispute as one', async (t) => {
-  const { say, look } = await world()
+test('S54 S55 attestations are reported by organisation, with disputes flagged', async (t) => {
+  const { say: offer, look: poll } = await setUp()
   const attest = (n: number, treeDigest: Uint8Array): void => {
-    const said = { treeDigest, recipe: idOf(2), environment: idOf(3) }
-    say(n, { tag: 'attest', attest: said }, testNowMs)
+    const attestation = { treeDigest, recipe: idOf(2), environment: idOf(3) }
+    offer(n, { tag: 'attest', attest: attestation }, testNowMs)
   }
-  const told = () =>
-    look(testNowMs).flatMap((event) =>
+  const emitted = () =>
+    poll(testNowMs).flatMap((event) =>
       event.tag === 'attested' ? [[[...event.organisations], event.disputed] as const] : []
     )
   attest(5, makeArtifact().treeDigest)
-  t.alike(told(), [[['org-5'], false]])
+  t.alike(emitted(), [[['org-5'], false]])
   attest(6, idOf(66))
-  t.alike(told(), [[['org-5'], true]])
-  t.alike(told(), [])
+  t.alike(emitted(), [[['org-5'], true]])
+  t.alike(emitted(), [])
 })

@@ -1,5 +1,5 @@
-// Parameters reach a program that embeds the library: judged by the schema of the release, kept
-// where a release names none.
+// A subscription validates parameters against the release's schema, and keeps them when a release
+// sets none.
 import { existsSync } from 'node:fs'
 import test from 'brittle'
 import { codeOf, follow, next, patient } from './follower.ts'
@@ -10,7 +10,7 @@ const otaJson = (params: object): string =>
   JSON.stringify({ ota: 1, name: 'app', start: ['node', 'x'], state: { class: 'none' }, params })
 
 test(
-  'a program has the parameters of what it runs, and never one against the schema',
+  'params() follows the running release and never violates the schema',
   patient,
   async (t) => {
     const world = await World.found(t)
@@ -31,7 +31,7 @@ test(
     const second = await ship(2, { ...schema, x: 'code' })
     await subscription.fetch(second, world.folder('two'))
     subscription.running(second)
-    t.alike(subscription.params(), { size: 7 }, 'it names none: what was in force stays')
+    t.alike(subscription.params(), { size: 7 }, 'the previous values carry over')
 
     const third = await ship(3, { ...schema, 'params.json': '{"size":70}' })
     t.is(await codeOf(subscription.fetch(third, world.folder('three'))), 'BAD_TREE')

@@ -1,3 +1,4 @@
+/** Tests how a subscription persists decisions and evidence. */
 import test from 'brittle'
 import { OtaError } from '../../lib/base/errors.ts'
 import { noop } from '../../lib/base/noop.ts'

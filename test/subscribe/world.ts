@@ -38,7 +38,7 @@ import { testPolicy } from '../tools/policy.ts'
 const clock = realClock()
 const silent = (): void => {}
 
-/** Everybody at once, and back at once: a plan of one stage, without controls or shadows. */
+/** A single-stage plan with immediate rollout and rollback, and no controls or shadow runs. */
 export const atOnce = testPolicy({
   plan: {
     nodes: 1,
@@ -62,10 +62,7 @@ export const atOnce = testPolicy({
   others: { shadow: 'off' }
 })
 
-/**
- * A network on loopback with one node that holds everything: what a publisher leaves behind. All of
- * it is real but the signers, who are persons of the tests.
- */
+/** A real peer on loopback that serves statements and releases signed with test keys. */
 export class World {
   readonly network: TestNetwork
   readonly #t: TestContext
@@ -73,18 +70,18 @@ export class World {
   readonly #authority: Authority
   readonly #store: Store
   readonly #pool: Pool
-  readonly #wire: Wire
+  readonly #gossip: Wire
   readonly #nowMs: number
 
-  private constructor(t: TestContext, root: string, parts: Parts) {
+  private constructor(t: TestContext, root: string, deps: Deps) {
     this.#t = t
     this.#root = root
-    this.network = parts.network
-    this.#authority = parts.authority
-    this.#store = parts.store
-    this.#pool = parts.pool
-    this.#wire = parts.wire
-    this.#nowMs = parts.nowMs
+    this.network = deps.network
+    this.#authority = deps.authority
+    this.#store = deps.store
+    this.#pool = deps.pool
+    this.#gossip = deps.wire
+    this.#nowMs = deps.nowMs
   }
 
   static async found(t: TestContext, bootstrap: WireOptions['bootstrap'] = 'none'): Promise<World> {
@@ -103,7 +100,7 @@ export class World {
     const pool = new Pool(authority.believed)
     const store = new Store(clock, realDice(), silent, { disk, folder: join(folder, 'store') })
     await store.ready()
-    const wire = openWire(authority, pool, bootstrap)
+    const wire = openGossip(authority, pool, bootstrap)
     await wire.ready()
     wire.onStream((stream, peer) => store.replicate(stream, peer))
     authority.onChange((believed) => pool.setContext({ believed }))
@@ -112,21 +109,21 @@ export class World {
     return new World(t, root, { network, authority, store, pool, wire, nowMs })
   }
 
-  /** With its checkpoint: the first install need not wait for more sources. */
+  /** The join string. It has a checkpoint, so a first install needs no further sources. */
   get join(): string {
     return formatJoin(this.network.id, { version: 1, id: this.network.id })
   }
 
   get address(): string {
-    return this.#wire.address() ?? ''
+    return this.#gossip.address() ?? ''
   }
 
-  /** A folder for one follower. */
+  /** A path inside the test's temporary folder. */
   folder(name: string): string {
     return join(this.#root, name)
   }
 
-  /** Packs a tree, holds its core and lets persons 1 and 2 release it. */
+  /** Packs and seeds a tree, and publishes it signed by signers 1 and 2. */
   async release(seq: number, files: Spec, fields: Partial<Release> = {}): Promise<Published> {
     const folder = await writeTree(this.folder(`tree-${seq}`), files)
     const { pack, artifact } = await packFolder(folder)
@@ -147,7 +144,7 @@ export class World {
     return { id: idOfStatement(statement), name: toName(idOfStatement(statement)) }
   }
 
-  /** The line of an invite file, as `ota-publish invite` writes it; person 4 may invite. */
+  /** Returns the contents of an invite file, signed by signer 4. */
   invite(slots = 4): string {
     const { id } = this.network
     const seed = idOf(77)
@@ -168,17 +165,17 @@ export class World {
     return toName(encodeInviteFile({ invite, seed, join: { version: 1, trustId: id } }))
   }
 
-  /** Settles once the one reporter of a release has said so. */
-  async reported(release: Bytes, isSeen: (live: Reporter['live']) => boolean): Promise<void> {
+  /** Resolves once the report of the release's only reporter matches. */
+  async reported(release: Bytes, matches: (live: Reporter['live']) => boolean): Promise<void> {
     await new Promise<void>((resolve) => {
-      const look = (): void => {
+      const check = (): void => {
         const [reporter] = this.#pool.reporters(toHex(release))
-        if (reporter === undefined || !isSeen(reporter.live)) return
+        if (reporter === undefined || !matches(reporter.live)) return
         stop()
         resolve()
       }
-      const stop = this.#wire.onChange(look)
-      look()
+      const stop = this.#gossip.onChange(check)
+      check()
     })
   }
 
@@ -199,7 +196,7 @@ export interface Published {
   readonly name: string
 }
 
-interface Parts {
+interface Deps {
   readonly network: TestNetwork
   readonly authority: Authority
   readonly store: Store
@@ -208,7 +205,7 @@ interface Parts {
   readonly nowMs: number
 }
 
-function openWire(authority: Authority, pool: Pool, bootstrap: WireOptions['bootstrap']): Wire {
+function openGossip(authority: Authority, pool: Pool, bootstrap: WireOptions['bootstrap']): Wire {
   return new Wire(clock, realDice(), silent, {
     authority,
     pool,
