@@ -1,9 +1,11 @@
-/** A broken invariant: our own fault, never a peer's. Nothing catches it; the process ends. */
+/** Assertions for internal invariants. */
+
+/** Signals a bug, never bad input. It is not caught and ends the process. */
 class AssertionError extends Error {
   override readonly name = 'AssertionError'
 }
 
-/** Ends the process unless `condition` holds. State what must hold, and beside it what must not. */
+/** Throws unless `condition` holds. `message` states the invariant. */
 export function assert(condition: boolean, message: string): asserts condition {
   if (!condition) throw new AssertionError(message)
 }

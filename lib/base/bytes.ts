@@ -1,6 +1,7 @@
+/** Byte array helpers, built on b4a. */
 import b4a from 'b4a'
 
-/** The door of b4a. Bytes are `Uint8Array` everywhere in Upswell, never Node's own buffer type. */
+/** Binary data is always a plain `Uint8Array`, never a `Buffer`. */
 export type Bytes = Uint8Array
 
 export function alloc(size: number): Bytes {
@@ -10,26 +11,26 @@ export function alloc(size: number): Bytes {
 export function concat(parts: readonly Bytes[]): Bytes {
   let size = 0
   for (const part of parts) size += part.byteLength
-  const whole = new Uint8Array(size)
-  let at = 0
+  const result = new Uint8Array(size)
+  let offset = 0
   for (const part of parts) {
-    whole.set(part, at)
-    at += part.byteLength
+    result.set(part, offset)
+    offset += part.byteLength
   }
-  return whole
+  return result
 }
 
 export function equal(a: Bytes, b: Bytes): boolean {
   const { length } = a
   if (length !== b.length) return false
   if (length > 64) return b4a.compare(a, b) === 0
-  for (let at = 0; at < length; at++) if (a[at] !== b[at]) return false
+  for (let offset = 0; offset < length; offset++) if (a[offset] !== b[offset]) return false
   return true
 }
 
-/** Order of raw bytes; a prefix comes before the longer one. Negative, 0 or positive. */
+/** Lexicographic comparison; a prefix sorts first. */
 export function compare(a: Bytes, b: Bytes): number {
-  // Most differ in their first byte, and the loop costs less than the way into C++
+  // Most inputs differ in the first byte, which is cheaper to check than a native call.
   const first = (a[0] ?? -1) - (b[0] ?? -1)
   return first === 0 ? b4a.compare(a, b) : first
 }
@@ -50,7 +51,7 @@ export function toHex(bytes: Bytes): string {
   return b4a.toString(bytes, 'hex')
 }
 
-/** A character per byte: what is kept in great number costs a third this way. */
+/** Encodes one character per byte. Short values take about a third of the memory this way. */
 export function toChars(bytes: Bytes): string {
   return b4a.toString(bytes, 'latin1')
 }
@@ -60,27 +61,27 @@ export function fromChars(chars: string): Bytes {
 }
 
 /**
- * The same bytes without Node's own type: a `slice` of that one shares its bytes, and whoever wipes
- * the one wipes the other.
+ * Views a `Buffer` as a plain `Uint8Array`. `Buffer.slice` shares memory instead of copying, so
+ * wiping a slice would also wipe the original.
  */
 export function plain(bytes: Bytes): Bytes {
   return new Uint8Array(bytes.buffer, bytes.byteOffset, bytes.byteLength)
 }
 
-/** An own copy: a slice of a network buffer must not keep 64 KiB alive. */
+/** Copies the bytes, so that a small slice does not keep a large network buffer alive. */
 export function copy(bytes: Bytes): Bytes {
-  const own = new Uint8Array(bytes.byteLength)
-  own.set(bytes)
-  return own
+  const result = new Uint8Array(bytes.byteLength)
+  result.set(bytes)
+  return result
 }
 
 export function isZero(bytes: Bytes): boolean {
   const { length } = bytes
-  for (let at = 0; at < length; at++) if (bytes[at] !== 0) return false
+  for (let offset = 0; offset < length; offset++) if (bytes[offset] !== 0) return false
   return true
 }
 
-/** Big-endian, as hashes are read when they are compared as numbers. */
+/** Reads the bytes as a big-endian unsigned integer. */
 export function toBigInt(bytes: Bytes): bigint {
   return bytes.byteLength === 0 ? 0n : BigInt('0x' + toHex(bytes))
 }

@@ -1,7 +1,6 @@
 /**
- * Every error code of Upswell and the exit number it ends a command with. The list is closed: a
- * code that is not here cannot be raised, and `test/errors.test.ts` holds it equal to the table in
- * docs/trouble.md. The numbers are stable, scripts and service managers rely on them.
+ * Every error code and its exit status. A test keeps this list in sync with the documentation. The
+ * numbers are stable, because scripts and service managers rely on them.
  */
 export const EXIT = {
   INTERNAL: 1,

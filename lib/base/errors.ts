@@ -1,6 +1,7 @@
+/** The error class for operational failures, and helpers for inspecting thrown values. */
 import { EXIT, type Code } from './codes.ts'
 
-/** Facts of an error, for machines: numbers, names and ids, never a rendered sentence. */
+/** Machine-readable details of an error: numbers, names and ids, never sentences. */
 export type Facts = Readonly<Record<string, string | number | boolean | null>>
 
 export interface ErrorOptions {
@@ -10,10 +11,9 @@ export interface ErrorOptions {
 }
 
 /**
- * An operational error: something outside this process is wrong (bytes, a peer, a flag, a disk).
- * `message` is one lower-case sentence without a full stop that names the object and says what is
- * needed and what was found; `hint` says what to do next. A broken invariant is not an `OtaError`
- * but an assertion (`assert.ts`), and ends the process.
+ * An operational error, caused by something outside the process such as input, a peer or a disk.
+ * `message` is one lower-case sentence without a full stop that names the object, what was expected
+ * and what was found. `hint` suggests a remedy. Broken invariants use `assert` instead.
  */
 export class OtaError extends Error {
   override readonly name = 'OtaError'
@@ -28,13 +28,13 @@ export class OtaError extends Error {
     this.facts = options.facts ?? {}
   }
 
-  /** The number a command ends with when this error is why it failed. */
+  /** The exit status of a command that fails with this error. */
   get exit(): number {
     return EXIT[this.code]
   }
 }
 
-/** Whether `error` is one of ours and, if `code` is given, carries that code. */
+/** Whether `error` is an `OtaError`, optionally with the given code. */
 export function isOtaError(error: unknown, code?: Code): error is OtaError {
   return error instanceof OtaError && (code === undefined || error.code === code)
 }

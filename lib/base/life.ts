@@ -1,33 +1,32 @@
 import ReadyResource from 'ready-resource'
 import safetyCatch from 'safety-catch'
 
-/** Something that can be closed. */
 export interface Closable {
   close(): unknown
 }
 
 /**
- * The door of ready-resource, used by floors 5 to 7 only. A `Life` keeps what `own` was given and
- * closes it in reverse order, also when `start` throws half-way (ready-resource would not call
- * `_close` then), when it is closed before it was opened, and when it is closed twice.
+ * A ready-resource that closes everything registered with `own`, in reverse order. This also works
+ * if `start` throws midway (when ready-resource would skip `_close`), if it was never opened, or if
+ * it is closed twice.
  */
 export abstract class Life extends ReadyResource {
   readonly #owned: Closable[] = []
 
-  /** Opens what this life needs; everything opened goes through `own`. */
+  /** Opens the resource. Register everything that needs closing with `own`. */
   protected abstract start(): Promise<void>
 
-  /** Keeps `thing` until the end of this life and returns it. */
-  protected own<T extends Closable>(thing: T): T {
-    this.#owned.push(thing)
-    return thing
+  /** Registers `child` to be closed with this resource, and returns it. */
+  protected own<T extends Closable>(child: T): T {
+    this.#owned.push(child)
+    return child
   }
 
   override async _open(): Promise<void> {
     try {
       await this.start()
     } catch (error) {
-      // Why it did not open matters more than what then could not be closed.
+      // Report the open error rather than any cleanup error.
       await this.#closeOwned().catch(inBackground)
       throw error
     }
@@ -38,17 +37,17 @@ export abstract class Life extends ReadyResource {
   }
 
   async #closeOwned(): Promise<void> {
-    let failed: unknown = null
-    for (let thing = this.#owned.pop(); thing !== undefined; thing = this.#owned.pop()) {
+    let firstError: unknown = null
+    for (let child = this.#owned.pop(); child !== undefined; child = this.#owned.pop()) {
       try {
-        await thing.close()
+        await child.close()
       } catch (error) {
-        failed ??= error
+        firstError ??= error
       }
     }
-    if (failed !== null) throw failed
+    if (firstError !== null) throw firstError
   }
 }
 
-/** Ends a background promise: operational errors pass, programmer errors end the process. */
+/** Rejection handler for background promises: ignores operational errors, crashes on bugs. */
 export const inBackground: (error: unknown) => void = safetyCatch

@@ -1,3 +1,4 @@
+/** Parsers for durations, percentages and version requirements. */
 import { DAY, HOUR, MINUTE, PPM, SECOND } from './units.ts'
 
 const unitMs: Readonly<Record<string, number>> = { ms: 1, s: SECOND, m: MINUTE, h: HOUR, d: DAY }

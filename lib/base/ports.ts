@@ -1,24 +1,21 @@
+/** Interfaces for injected I/O. The host and the simulator each implement them. */
 import type { Bytes } from './bytes.ts'
 import type { Facts } from './errors.ts'
 
-/**
- * What the outside hands in. The real ones live in `host`, the simulated ones in `sim`; pure rooms
- * see neither.
- */
 export interface Clock {
   /** Unix time in milliseconds; may jump. Read once per step and passed along. */
   wallMs(): number
-  /** Milliseconds since an arbitrary start; never jumps, never falls. */
+  /** Monotonic milliseconds since an arbitrary start. */
   steadyMs(): number
-  /** Calls `fn` once after `delayMs` (≥ 0); the returned function cancels it, also twice. */
+  /** Calls `fn` once after `delayMs` (≥ 0). Returns an idempotent cancel function. */
   after(delayMs: number, fn: () => void): () => void
 }
 
-/** For timers, choice of peers and new keys only. Order, arms and lotteries are hashes. */
+/** Randomness for timers, peer selection and keys. Rollout order and arms use hashes instead. */
 export interface Dice {
   /** Uniform in [0, 1). */
   next(): number
-  /** Fills with bytes that nobody can guess, and returns the same array. */
+  /** Fills the array with cryptographically secure bytes and returns it. */
   fill(bytes: Bytes): Bytes
 }
 
@@ -30,8 +27,8 @@ export interface Disk {
   /** The whole file, or null if there is none. */
   read(path: string): Promise<Bytes | null>
   /**
-   * `size` bytes from `offset`, shorter only at the end of the file. Where memory for them is given
-   * (`into`, of that size), a disk may use it instead of new one.
+   * Reads `size` bytes at `offset`, or fewer at the end of the file. An implementation may read
+   * into the buffer `into`, which must have that size.
    */
   readAt(path: string, offset: number, size: number, into?: Bytes): Promise<Bytes>
   /** Names in a folder in byte order; empty if there is no such folder. */
@@ -39,7 +36,7 @@ export interface Disk {
   stat(path: string): Promise<Stat | null>
   /** Target of a symbolic link, as written. */
   readLink(path: string): Promise<string>
-  /** Replaces the file whole: temporary file, fsync, rename, fsync of the folder. */
+  /** Replaces the file atomically: temporary file, fsync, rename, fsync of the folder. */
   writeDurable(path: string, bytes: Bytes): Promise<void>
   /** Creates a file that must not exist (never through a link), writes, fsyncs, sets its mode. */
   create(path: string, bytes: Bytes, mode: number): Promise<void>
@@ -49,13 +46,13 @@ export interface Disk {
   makeFolder(path: string, mode?: number): Promise<void>
   makeLink(path: string, target: string): Promise<void>
   /**
-   * `path` gets the content of a verified file: its blocks shared, a hard link where the mode is
-   * the same and nobody may write, else a copy.
+   * Copies a verified file by reflink, by hard link if it is read-only with the same mode, or else
+   * by a full copy.
    */
   clone(path: string, from: string, mode: number): Promise<void>
   chmod(path: string, mode: number): Promise<void>
   rename(from: string, to: string): Promise<void>
-  /** A file or a whole folder; nothing happens if it is not there. */
+  /** Removes a file or folder recursively. A missing path is not an error. */
   remove(path: string): Promise<void>
   syncFolder(path: string): Promise<void>
   freeBytes(path: string): Promise<number>
@@ -68,7 +65,7 @@ export interface Stat {
   readonly mode: number
 }
 
-/** One event name and its facts; a sentence is made only where a person reads it. */
+/** A structured logger. Events are turned into text only for display. */
 export interface Log {
   (event: string, facts?: Facts): void
 }

@@ -1,42 +1,42 @@
+/** Decodes hand-written text files and diagnoses encoding and look-alike character mistakes. */
 import type { Bytes } from './bytes.ts'
 
-/** What cannot be read in a file that a person wrote, where, and how to mend it. */
+/** A syntax error with its location and a suggested fix. */
 export interface Slip {
-  /** From 1 on, as `column`; null where the line says enough. */
+  /** Lines and columns start at 1. `column` is null if the error applies to the whole line. */
   readonly line: number
   readonly column: number | null
   readonly reason: string
   readonly hint: string
 }
 
-/** `line 3, column 14: what is wrong`. */
+/** Formats an error as `line 3, column 14: reason`. */
 export function slipText({ line, column, reason }: Slip): string {
   return `line ${line}${column === null ? '' : `, column ${column}`}: ${reason}`
 }
 
 /**
- * The text of a file that a person wrote, however their editor saved it: with a byte order mark, as
- * UTF-16, with the line ends of any system. What is in another encoding is a slip, for a guess
- * would change what the file says.
+ * Decodes UTF-8 or UTF-16, with or without a byte order mark, and normalizes line endings. Other
+ * encodings are an error, because guessing could change the content.
  */
 export function typedText(bytes: Bytes): string | Slip {
   const text = new TextDecoder(encodingOf(bytes)).decode(bytes).replaceAll(/\r\n?/g, '\n')
   return text.includes('\ufffd') ? notUtf8(text) : text
 }
 
-/** The first line of a decoded text that lost a character. */
+/** The error for the first line that contains a replacement character. */
 export function notUtf8(text: string): Slip {
   const line = text.slice(0, text.indexOf('\ufffd')).split('\n').length
   return { line, column: null, reason: 'is not UTF-8', hint: 'save the file as UTF-8' }
 }
 
-/** UTF-8 without the byte order mark that some editors put before it. */
+/** Strips a UTF-8 byte order mark. */
 export function withoutMark(bytes: Bytes): Bytes {
   const [first, second, third] = bytes
   return first === 0xef && second === 0xbb && third === 0xbf ? bytes.subarray(3) : bytes
 }
 
-/** By the first bytes: what people write here begins with a character of ASCII, or with a mark. */
+/** Detects the encoding, assuming the text starts with ASCII or a byte order mark. */
 export function encodingOf([first, second]: Bytes): 'utf-8' | 'utf-16le' | 'utf-16be' {
   if (first === undefined || second === undefined) return 'utf-8'
   if (second === 0 || (first === 0xff && second === 0xfe)) return 'utf-16le'
@@ -44,14 +44,14 @@ export function encodingOf([first, second]: Bytes): 'utf-8' | 'utf-16le' | 'utf-
 }
 
 const quotes = /["'“”„‟«»″‘’‚‛′`´]/u
-const strange = /[“”„‟«»″‘’‚‛′´\uff01-\uff5e]|(?! )[\p{Zs}\p{Cf}]/u
+const lookAlikes = /[“”„‟«»″‘’‚‛′´\uff01-\uff5e]|(?! )[\p{Zs}\p{Cf}]/u
 
 /**
- * How to mend the first character of `text` that word processors, web pages and keyboards put in
- * place of a plain one; null: it has none.
+ * A hint for replacing the first typographic quote, full-width or invisible character in `text`.
+ * Null if there is none.
  */
 export function mendCharacter(text: string): string | null {
-  const found = strange.exec(text)?.[0]
+  const found = lookAlikes.exec(text)?.[0]
   if (found === undefined) return null
   const code = found.codePointAt(0) ?? 0
   if (quotes.test(found)) return `${found} is no plain quote: write "`
@@ -61,12 +61,12 @@ export function mendCharacter(text: string): string | null {
   return `${showCharacter(found)} cannot be seen: delete it, or write a space`
 }
 
-/** A text with the codes of what a screen does not show of it. */
+/** Replaces invisible characters with their code points. */
 export function showHidden(text: string): string {
-  return text.replaceAll(/(?! )[\p{Cc}\p{Cf}\p{Z}]/gu, (one) => `<${showCharacter(one)}>`)
+  return text.replaceAll(/(?! )[\p{Cc}\p{Cf}\p{Z}]/gu, (character) => `<${showCharacter(character)}>`)
 }
 
-/** The character, or its code where a screen shows nothing of it. */
+/** The character, or its code point if it is invisible. */
 export function showCharacter(character: string): string {
   if (!/^[\p{Cc}\p{Cf}\p{Z}]/u.test(character)) return character
   const code = character.codePointAt(0) ?? 0

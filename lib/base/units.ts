@@ -8,7 +8,7 @@ export const KIB = 1_024
 export const MIB = 1_024 * KIB
 export const GIB = 1_024 * MIB
 
-/** `12.3 MB`, for people. */
+/** Formats a size for display, such as `12.3 MB`. */
 export function formatSize(bytes: number): string {
   const steps: readonly [number, string][] = [
     [1e9, 'GB'],
@@ -21,5 +21,5 @@ export function formatSize(bytes: number): string {
   return `${bytes} B`
 }
 
-/** The whole of something in parts per million. */
+/** 100 % in parts per million. */
 export const PPM = 1_000_000

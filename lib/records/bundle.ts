@@ -1,3 +1,4 @@
+/** The format of an offline bundle: a tag, length-prefixed frames and a checksum. */
 import { alloc, compare, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import {
@@ -14,25 +15,24 @@ import { decodeWhole, encodeWhole, struct, type Codec } from './codec/codec.ts'
 import { list } from './codec/lists.ts'
 import { id, key, uint, within } from './codec/values.ts'
 
-/** The first bytes of a bundle; frames follow, and the hash of all of it. */
 export const bundleTag = fromText('upswell/bundle/1')
 
-/** Before each frame: its length, u32, lowest byte first. */
+/** Each frame is prefixed with its length as a little-endian u32. */
 export const frameHeadBytes = 4
 
 /** The last bytes of a bundle: BLAKE2b-256 of everything before them. */
 export const bundleSumBytes = 32
 
-/** What a bundle says it holds. Nothing of it is believed because it says so. */
+/** A bundle's table of contents. It is untrusted. */
 export interface BundleHead {
   readonly network: Bytes
-  /** Frames with a statement or evidence each, which come first. */
+  /** The number of statement and evidence frames, which come first. */
   readonly papers: number
-  /** Cores whose blocks follow, one frame a block, core after core in this order. */
+  /** The cores whose blocks follow in this order, one block per frame. */
   readonly cores: readonly CoreRef[]
 }
 
-/** A static core as head and index name it; whoever has the blocks can make its key again. */
+/** A reference to a static core. Its key can be recomputed from the blocks. */
 export const coreRef: Codec<CoreRef> = struct({
   key,
   blocks: within(uint, { min: 1, max: 0xffffffff }),
@@ -45,26 +45,26 @@ const head: Codec<BundleHead> = struct({
   cores: list(offlineCoresMax, coreRef)
 })
 
-const headWhole = { what: 'bundle', bytesMax: 128 + offlineCoresMax * 64 }
+const headOptions = { what: 'bundle', bytesMax: 128 + offlineCoresMax * 64 }
 
-/** The largest frame of each part, before anything is allocated. */
+/** The maximum frame size per section, checked before allocating. */
 export const frameBytesMaxOf = {
-  head: headWhole.bytesMax,
+  head: headOptions.bytesMax,
   paper: statementBytesMax,
   block: coreBlockBytesMax
 } as const
 
-/** Cores are sorted by key. Throws `OVER_LIMIT` for more papers or cores than one file has. */
+/** Sorts the cores by key. Throws `OVER_LIMIT` for too many records or cores. */
 export function encodeBundleHead(value: BundleHead): Bytes {
-  return encodeWhole(head, value, headWhole.what)
+  return encodeWhole(head, value, headOptions.what)
 }
 
 /** Throws `NOT_CANONICAL` and `OVER_LIMIT`. */
 export function decodeBundleHead(bytes: Bytes): BundleHead {
-  return decodeWhole(head, bytes, headWhole)
+  return decodeWhole(head, bytes, headOptions)
 }
 
-/** The length that stands before a frame. */
+/** Encodes a frame's length prefix. */
 export function encodeFrameHead(size: number): Bytes {
   const bytes = alloc(frameHeadBytes)
   new DataView(bytes.buffer, bytes.byteOffset).setUint32(0, size, true)
@@ -75,7 +75,7 @@ export function decodeFrameHead(bytes: Bytes): number {
   return new DataView(bytes.buffer, bytes.byteOffset, frameHeadBytes).getUint32(0, true)
 }
 
-/** A statement, or what a single key said. Its place in a file follows from its bytes. */
+/** A statement or evidence. `place` is its sort key, derived from its bytes. */
 export interface Paper {
   readonly tag: 'statement' | 'evidence'
   readonly bytes: Bytes
@@ -87,8 +87,8 @@ const evidenceByte = 0x01
 const evidenceGroup = 256
 
 /**
- * What kind of paper it is, and where it stands; who may have signed it is not looked at. Throws
- * `OVER_LIMIT`, `NOT_CANONICAL`, and for a trust what its body throws.
+ * Determines a record's kind and sort key without verifying signatures. Throws `OVER_LIMIT`,
+ * `NOT_CANONICAL` or, for a trust, the errors of `decodeBody`.
  */
 export function readPaper(bytes: Bytes): Paper {
   if (bytes[0] === evidenceByte) {
@@ -105,7 +105,7 @@ export function readPaper(bytes: Bytes): Paper {
   return { tag: 'statement', bytes, place: [type, version] }
 }
 
-/** Order of papers: trusts by version, other statements by type, then evidence; then by bytes. */
+/** Orders trusts by version, then other statements by type, then evidence. Ties go by bytes. */
 export function comparePapers(a: Paper, b: Paper): number {
   return a.place[0] - b.place[0] || a.place[1] - b.place[1] || compare(a.bytes, b.bytes)
 }

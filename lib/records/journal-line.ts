@@ -1,3 +1,4 @@
+/** The line types of the upgrade journal and their validation. Field names are persisted. */
 import { OtaError } from '../base/errors.ts'
 import {
   asCount,
@@ -10,7 +11,7 @@ import {
   type ReleaseName
 } from './pointer.ts'
 
-/** States of an upgrade, named for what is durable, in the order of the way forward. */
+/** The states of an upgrade in forward order, each named after the step it has made durable. */
 export const OP_STATES = [
   'idle',
   'admitted',
@@ -31,7 +32,7 @@ export const OP_STATES = [
 ] as const
 export type OpStateName = (typeof OP_STATES)[number]
 
-/** A step of the state machine: everything that must survive about the upgrade under way. */
+/** A state transition, with everything needed to resume the upgrade after a crash. */
 export interface EdgeLine {
   readonly tag: 'edge'
   /** Number of the edge; 0 is recovery after a crash. */
@@ -40,21 +41,21 @@ export interface EdgeLine {
   readonly state: OpStateName
   readonly release: ReleaseName | null
   readonly gen: string | null
-  /** What ran before; null at a first install. */
+  /** The previous release and state; null for a first install. */
   readonly from: Pair | null
   readonly handover: 'overlap' | 'exclusive' | null
   readonly warmMs: number
   readonly observeMs: number
-  /** Fields from here to `loss`: an earlier version wrote none of them and is read by defaults. */
+  /** Older versions did not write the fields from here to `loss`, so these have defaults. */
   readonly level: 0 | 1 | 2
   readonly fromLevel: 0 | 1 | 2
   readonly split: boolean
   readonly back: 'code' | 'snapshot' | 'none'
   readonly transition: boolean
-  /** For how long nobody may serve, and would have by the rehearsal; an earlier one: null and 0. */
+  /** The downtime limit. `pauseMs` is the rehearsal's estimate. They default to null and 0. */
   readonly maxPauseMs: number | null
   readonly pauseMs: number
-  /** False: the process that ran was told what is new, and stayed. */
+  /** False if the running process was updated in place. */
   readonly restarts: boolean
   readonly shadow: 'off' | 'prefer' | 'require'
   readonly phoneHome: 'off' | 'prefer' | 'require'
@@ -66,7 +67,7 @@ export interface EdgeLine {
   readonly rehearsals: number
   readonly tries: number
   readonly turn: 'no' | 'shadow' | 'go'
-  /** Absolute, so that timers survive. */
+  /** An absolute time, so that it survives restarts. */
   readonly deadline: number | null
   readonly reason: string | null
   /** Pointer about to be written. */
@@ -74,11 +75,11 @@ export interface EdgeLine {
   readonly undo: ReleaseName | null
   readonly undoAt: number | null
   readonly undoWhy: string | null
-  /** Only where a release gives way to itself: in which slot the new process is. */
+  /** The new process's slot. Set only when a release hands over to itself. */
   readonly slot?: 'a' | 'b'
 }
 
-/** What a rehearsal found. */
+/** The results of a rehearsal. */
 export interface VerdictsLine {
   readonly shadow: (typeof VERDICTS)[number]
   readonly phoneHome: (typeof VERDICTS)[number]
@@ -100,10 +101,10 @@ export interface QuarantineLine {
   readonly why: QuarantineWhy
   readonly code: string
   readonly tries: number
-  /** When it is tried again by itself; null: not by itself. */
+  /** Time of the next automatic retry, or null for none. */
   readonly next: number | null
   readonly by: string | null
-  /** False in a compacted journal only: the tries of an ended quarantine. */
+  /** False only in a compacted journal, to keep the attempt count of an ended quarantine. */
   readonly active: boolean
 }
 
@@ -114,7 +115,7 @@ export interface UnquarantineLine {
   readonly by: string
 }
 
-/** The fleet completed or superseded the release; `gcAt` is when its predecessor may go. */
+/** The fleet completed or superseded the release. Its predecessor may be deleted at `gcAt`. */
 export interface CompletedLine {
   readonly tag: 'completed'
   readonly release: ReleaseName
@@ -127,7 +128,7 @@ export interface HoldLine {
   readonly on: boolean
 }
 
-/** The predecessor went: there is no way back any more. */
+/** The previous release was deleted, so rollback is no longer possible. */
 export interface GcLine {
   readonly tag: 'gc'
   readonly release: ReleaseName | null
@@ -141,16 +142,16 @@ export interface BaseLine {
   readonly lastGood: ReleaseName | null
   readonly gcAt: number | null
   readonly held: boolean
-  /** Hand-over class of what the pointer names. */
+  /** Handover class of the current release. */
   readonly handover: 'overlap' | 'exclusive'
-  /** Levels of what the pointer names and of what ran before; 0 in an earlier journal. */
+  /** Levels of the current and previous releases; 0 in older journals. */
   readonly level: 0 | 1 | 2
   readonly prevLevel: 0 | 1 | 2
-  /** Whether a start came with what the pointer names; an earlier journal says nothing: true. */
+  /** Whether the current release was applied by a restart; true in older journals. */
   readonly restarts: boolean
 }
 
-/** A piece of what another room remembers under `key`; valid once all `parts` are there. */
+/** One part of a value that another module stores under `key`. Valid once all parts exist. */
 export interface NoteLine {
   readonly tag: 'note'
   readonly key: string
@@ -173,13 +174,13 @@ export type JournalDraft =
 export type JournalLine = JournalDraft & {
   readonly v: 1
   readonly seq: number
-  /** When it was written, for people; nothing follows from it. */
+  /** The time of writing. Informational only. */
   readonly ts: number
 }
 
 /**
- * A line out of parsed JSON, every field checked. Throws `JOURNAL_NEWER` for a higher `v`,
- * `JOURNAL_DAMAGED` for anything else this version did not write.
+ * Validates a parsed line. Throws `JOURNAL_NEWER` for a higher `v`, and `JOURNAL_DAMAGED` for
+ * anything else invalid.
  */
 export function checkLine(value: unknown): JournalLine {
   const fields = asRecord(value)
@@ -187,7 +188,7 @@ export function checkLine(value: unknown): JournalLine {
   if (version > 1) {
     throw new OtaError('JOURNAL_NEWER', `the journal has format ${version}, known is 1`)
   }
-  if (version !== 1) throw bad('v')
+  if (version !== 1) throw invalidField('v')
   return {
     v: 1,
     seq: asCount(fields['seq']),
@@ -196,120 +197,120 @@ export function checkLine(value: unknown): JournalLine {
   }
 }
 
-function checkDraft(at: Fields): JournalDraft {
-  const tag = at.text('tag')
+function checkDraft(fields: Fields): JournalDraft {
+  const tag = fields.text('tag')
   switch (tag) {
     case 'edge':
-      return checkEdge(at)
+      return checkEdge(fields)
     case 'exec':
-      return { tag, op: at.count('op'), release: at.release('release'), boots: at.count('boots') }
+      return { tag, op: fields.count('op'), release: fields.release('release'), boots: fields.count('boots') }
     case 'quarantine':
       return {
         tag,
-        release: at.release('release'),
-        why: at.oneOf('why', WHYS),
-        code: at.text('code'),
-        tries: at.count('tries'),
-        next: at.orNull('next', (key) => at.count(key)),
-        by: at.orNull('by', (key) => at.text(key)),
-        active: at.flag('active')
+        release: fields.release('release'),
+        why: fields.oneOf('why', QUARANTINE_REASONS),
+        code: fields.text('code'),
+        tries: fields.count('tries'),
+        next: fields.orNull('next', (key) => fields.count(key)),
+        by: fields.orNull('by', (key) => fields.text(key)),
+        active: fields.flag('active')
       }
     case 'unquarantine':
       return {
         tag,
-        release: at.release('release'),
-        why: at.oneOf('why', WHYS),
-        by: at.text('by')
+        release: fields.release('release'),
+        why: fields.oneOf('why', QUARANTINE_REASONS),
+        by: fields.text('by')
       }
     case 'completed':
       return {
         tag,
-        release: at.release('release'),
-        how: at.oneOf('how', ['completed', 'superseded']),
-        gcAt: at.orNull('gcAt', (key) => at.count(key))
+        release: fields.release('release'),
+        how: fields.oneOf('how', ['completed', 'superseded']),
+        gcAt: fields.orNull('gcAt', (key) => fields.count(key))
       }
     case 'hold':
-      return { tag, on: at.flag('on') }
+      return { tag, on: fields.flag('on') }
     case 'gc':
-      return { tag, release: at.orNull('release', (key) => at.release(key)) }
+      return { tag, release: fields.orNull('release', (key) => fields.release(key)) }
     case 'base':
       return {
         tag,
-        lastOp: at.count('lastOp'),
-        pointer: at.orNull('pointer', (key) => checkPointer(at.raw(key))),
-        lastGood: at.orNull('lastGood', (key) => at.release(key)),
-        gcAt: at.orNull('gcAt', (key) => at.count(key)),
-        held: at.flag('held'),
-        handover: at.oneOf('handover', HANDOVERS),
-        level: at.level('level'),
-        prevLevel: at.level('prevLevel'),
-        restarts: at.since('restarts', true, (key) => at.flag(key))
+        lastOp: fields.count('lastOp'),
+        pointer: fields.orNull('pointer', (key) => checkPointer(fields.raw(key))),
+        lastGood: fields.orNull('lastGood', (key) => fields.release(key)),
+        gcAt: fields.orNull('gcAt', (key) => fields.count(key)),
+        held: fields.flag('held'),
+        handover: fields.oneOf('handover', HANDOVERS),
+        level: fields.level('level'),
+        prevLevel: fields.level('prevLevel'),
+        restarts: fields.since('restarts', true, (key) => fields.flag(key))
       }
     case 'note':
       return {
         tag,
-        key: at.text('key'),
-        part: at.count('part'),
-        parts: at.count('parts'),
-        text: at.text('text')
+        key: fields.text('key'),
+        part: fields.count('part'),
+        parts: fields.count('parts'),
+        text: fields.text('text')
       }
     default:
-      throw bad('tag')
+      throw invalidField('tag')
   }
 }
 
-function checkEdge(at: Fields): EdgeLine {
-  const slot = at.since('slot', null, (key) => at.oneOf(key, ['a', 'b']))
+function checkEdge(fields: Fields): EdgeLine {
+  const slot = fields.since('slot', null, (key) => fields.oneOf(key, ['a', 'b']))
   return {
     ...(slot === null ? {} : { slot }),
     tag: 'edge',
-    edge: at.count('edge'),
-    op: at.count('op'),
-    state: at.oneOf('state', OP_STATES),
-    release: at.orNull('release', (key) => at.release(key)),
-    gen: at.orNull('gen', (key) => at.text(key)),
-    from: at.orNull('from', (key) => checkPair(at.raw(key))),
-    handover: at.orNull('handover', (key) => at.oneOf(key, HANDOVERS)),
-    warmMs: at.count('warmMs'),
-    observeMs: at.count('observeMs'),
-    level: at.level('level'),
-    fromLevel: at.level('fromLevel'),
-    split: at.since('split', false, (key) => at.flag(key)),
-    back: at.since('back', 'code', (key) => at.oneOf(key, BACKS)),
-    transition: at.since('transition', false, (key) => at.flag(key)),
-    maxPauseMs: at.since('maxPauseMs', null, (one) => at.orNull(one, (key) => at.count(key))),
-    pauseMs: at.since('pauseMs', 0, (key) => at.count(key)),
-    restarts: at.since('restarts', true, (key) => at.flag(key)),
-    shadow: at.since('shadow', 'off', (key) => at.oneOf(key, INSISTENCES)),
-    phoneHome: at.since('phoneHome', 'off', (key) => at.oneOf(key, INSISTENCES)),
-    verdicts: at.since('verdicts', null, (key) => at.orNull(key, () => checkVerdicts(at.raw(key)))),
-    loss: at.since('loss', false, (key) => at.flag(key)),
-    warm: at.flag('warm'),
-    boots: at.count('boots'),
-    rehearsals: at.count('rehearsals'),
-    tries: at.count('tries'),
-    turn: at.oneOf('turn', ['no', 'shadow', 'go']),
-    deadline: at.orNull('deadline', (key) => at.count(key)),
-    reason: at.orNull('reason', (key) => at.text(key)),
-    next: at.orNull('next', (key) => checkPointer(at.raw(key))),
-    undo: at.orNull('undo', (key) => at.release(key)),
-    undoAt: at.orNull('undoAt', (key) => at.count(key)),
-    undoWhy: at.orNull('undoWhy', (key) => at.text(key))
+    edge: fields.count('edge'),
+    op: fields.count('op'),
+    state: fields.oneOf('state', OP_STATES),
+    release: fields.orNull('release', (key) => fields.release(key)),
+    gen: fields.orNull('gen', (key) => fields.text(key)),
+    from: fields.orNull('from', (key) => checkPair(fields.raw(key))),
+    handover: fields.orNull('handover', (key) => fields.oneOf(key, HANDOVERS)),
+    warmMs: fields.count('warmMs'),
+    observeMs: fields.count('observeMs'),
+    level: fields.level('level'),
+    fromLevel: fields.level('fromLevel'),
+    split: fields.since('split', false, (key) => fields.flag(key)),
+    back: fields.since('back', 'code', (key) => fields.oneOf(key, ROLLBACK_MODES)),
+    transition: fields.since('transition', false, (key) => fields.flag(key)),
+    maxPauseMs: fields.since('maxPauseMs', null, (name) => fields.orNull(name, (key) => fields.count(key))),
+    pauseMs: fields.since('pauseMs', 0, (key) => fields.count(key)),
+    restarts: fields.since('restarts', true, (key) => fields.flag(key)),
+    shadow: fields.since('shadow', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
+    phoneHome: fields.since('phoneHome', 'off', (key) => fields.oneOf(key, CHECK_POLICIES)),
+    verdicts: fields.since('verdicts', null, (key) => fields.orNull(key, () => checkVerdicts(fields.raw(key)))),
+    loss: fields.since('loss', false, (key) => fields.flag(key)),
+    warm: fields.flag('warm'),
+    boots: fields.count('boots'),
+    rehearsals: fields.count('rehearsals'),
+    tries: fields.count('tries'),
+    turn: fields.oneOf('turn', ['no', 'shadow', 'go']),
+    deadline: fields.orNull('deadline', (key) => fields.count(key)),
+    reason: fields.orNull('reason', (key) => fields.text(key)),
+    next: fields.orNull('next', (key) => checkPointer(fields.raw(key))),
+    undo: fields.orNull('undo', (key) => fields.release(key)),
+    undoAt: fields.orNull('undoAt', (key) => fields.count(key)),
+    undoWhy: fields.orNull('undoWhy', (key) => fields.text(key))
   }
 }
 
 function checkVerdicts(value: unknown): VerdictsLine {
-  const at = new Fields(asRecord(value))
-  return { shadow: at.oneOf('shadow', VERDICTS), phoneHome: at.oneOf('phoneHome', VERDICTS) }
+  const fields = new Fields(asRecord(value))
+  return { shadow: fields.oneOf('shadow', VERDICTS), phoneHome: fields.oneOf('phoneHome', VERDICTS) }
 }
 
-const WHYS = ['host', 'own', 'fleet'] as const
+const QUARANTINE_REASONS = ['host', 'own', 'fleet'] as const
 const HANDOVERS = ['overlap', 'exclusive'] as const
-const BACKS = ['code', 'snapshot', 'none'] as const
-const INSISTENCES = ['off', 'prefer', 'require'] as const
+const ROLLBACK_MODES = ['code', 'snapshot', 'none'] as const
+const CHECK_POLICIES = ['off', 'prefer', 'require'] as const
 const VERDICTS = ['off', 'unavailable', 'pass', 'fail'] as const
 
-/** Fields of one JSON object, each read by the type it must have. */
+/** Typed access to the fields of a JSON object. */
 class Fields {
   readonly #fields: Readonly<Record<string, unknown>>
 
@@ -327,38 +328,38 @@ class Fields {
 
   flag(key: string): boolean {
     const value = this.#fields[key]
-    if (typeof value !== 'boolean') throw bad(key)
+    if (typeof value !== 'boolean') throw invalidField(key)
     return value
   }
 
   text(key: string): string {
     const value = this.#fields[key]
-    if (typeof value !== 'string') throw bad(key)
+    if (typeof value !== 'string') throw invalidField(key)
     return value
   }
 
   release(key: string): ReleaseName {
     const value = this.#fields[key]
-    if (!isReleaseName(value)) throw bad(key)
+    if (!isReleaseName(value)) throw invalidField(key)
     return value
   }
 
-  oneOf<const T extends readonly string[]>(key: string, words: T): T[number] {
-    const found = words.find((word) => word === this.#fields[key])
-    if (found === undefined) throw bad(key)
+  oneOf<const T extends readonly string[]>(key: string, choices: T): T[number] {
+    const found = choices.find((choice) => choice === this.#fields[key])
+    if (found === undefined) throw invalidField(key)
     return found
   }
 
   /** 0, 1 or 2; 0 where an earlier version wrote none. */
   level(key: string): 0 | 1 | 2 {
     const value = this.#fields[key] ?? 0
-    if (value !== 0 && value !== 1 && value !== 2) throw bad(key)
+    if (value !== 0 && value !== 1 && value !== 2) throw invalidField(key)
     return value
   }
 
   /** A field that earlier versions did not write. */
-  since<T>(key: string, absent: T, read: (key: string) => T): T {
-    return this.#fields[key] === undefined ? absent : read(key)
+  since<T>(key: string, fallback: T, read: (key: string) => T): T {
+    return this.#fields[key] === undefined ? fallback : read(key)
   }
 
   orNull<T>(key: string, read: (key: string) => T): T | null {
@@ -366,6 +367,6 @@ class Fields {
   }
 }
 
-function bad(field: string): OtaError {
+function invalidField(field: string): OtaError {
   return new OtaError('JOURNAL_DAMAGED', `the journal line has no valid field "${field}"`)
 }

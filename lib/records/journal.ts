@@ -1,3 +1,4 @@
+/** The journal's file format: one checksummed JSON object per line. */
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import { journalLineBytesMax } from '../base/limits.ts'
@@ -5,17 +6,17 @@ import { assert } from '../base/assert.ts'
 import { crc32 } from './crc.ts'
 import { checkLine, type JournalDraft, type JournalLine } from './journal-line.ts'
 
-/** What a journal file holds, and where its good part ends. */
+/** A decoded journal file. */
 export interface Journal {
   readonly lines: readonly JournalLine[]
-  /** Bytes of the readable part; whatever follows is a torn tail, to be cut off before writing. */
+  /** Length of the valid prefix. A torn tail after it must be truncated before appending. */
   readonly goodBytes: number
   readonly torn: boolean
-  /** Set: what follows cannot be understood, so nothing may be added and no upgrade started. */
+  /** If set, the rest is unreadable: nothing may be appended and no upgrade started. */
   readonly fault: 'JOURNAL_DAMAGED' | 'JOURNAL_NEWER' | null
 }
 
-/** `<crc32> <json>\n`, at most 4 KiB; `seq` and `tsMs` are what the file gives the draft. */
+/** Encodes a line as `<crc32> <json>\n`, at most 4 KiB. */
 export function encodeJournalLine(draft: JournalDraft, seq: number, tsMs: number): Bytes {
   const json = JSON.stringify({ v: 1, seq, ts: tsMs, ...draft })
   const bytes = fromText(`${crc32(fromText(json))} ${json}\n`)
@@ -24,8 +25,8 @@ export function encodeJournalLine(draft: JournalDraft, seq: number, tsMs: number
 }
 
 /**
- * Reads a journal file. An unreadable line with nothing readable after it is what a power cut
- * leaves: a torn tail. Anything else unreadable, or a gap in `seq`, is damage (S67).
+ * Unreadable lines at the very end are a torn tail left by a power cut. An unreadable line
+ * elsewhere, or a gap in `seq`, is damage (S67).
  */
 export function decodeJournal(bytes: Bytes): Journal {
   const lines: JournalLine[] = []
@@ -54,7 +55,7 @@ export function intactLines(bytes: Bytes): readonly JournalLine[] {
     .filter((line) => line !== null && line !== 'newer')
 }
 
-/** Borders of the lines, each with its line feed; the last one may lack it. */
+/** Yields each line's byte range, including the line feed if there is one. */
 function* rawLines(bytes: Bytes): Generator<{ start: number; end: number }> {
   const lineFeed = 10
   for (let start = 0; start < bytes.byteLength;) {

@@ -1,6 +1,7 @@
+/** Parses the address of a mirror. */
 import { OtaError } from '../base/errors.ts'
 
-/** Where the files of a mirror lie: below a folder, or below an address that ends in a slash. */
+/** A local folder, or a base URL that ends in a slash. */
 export type MirrorPlace = Folder | Web
 
 interface Folder {
@@ -11,14 +12,14 @@ interface Folder {
 interface Web {
   readonly tag: 'web'
   readonly url: string
-  /** `USER:PASSWORD` of the address, which `url` does not have; "" for none. */
+  /** `USER:PASSWORD`, removed from `url`; "" for none. */
   readonly login: string
 }
 
-/** `http:`, `https:`, `file:` or a path from the root; `CONFIG_INVALID` for anything else. */
-export function mirrorPlace(at: string): MirrorPlace {
-  if (at.startsWith('/')) return { tag: 'folder', path: at }
-  const url = URL.canParse(at) ? new URL(at) : null
+/** Accepts `http:`, `https:`, `file:` or an absolute path. Throws `CONFIG_INVALID` otherwise. */
+export function mirrorPlace(address: string): MirrorPlace {
+  if (address.startsWith('/')) return { tag: 'folder', path: address }
+  const url = URL.canParse(address) ? new URL(address) : null
   if (url?.protocol === 'file:') return { tag: 'folder', path: decodeURIComponent(url.pathname) }
   const isWeb = url?.protocol === 'http:' || url?.protocol === 'https:'
   if (url !== null && isWeb && url.search === '' && url.hash === '') {
@@ -30,13 +31,13 @@ export function mirrorPlace(at: string): MirrorPlace {
       login: login === ':' ? '' : login
     }
   }
-  const text = `"${withoutLogin(at)}" is no address of a mirror, as https://HOST/PATH`
+  const text = `"${withoutLogin(address)}" is no address of a mirror, as https://HOST/PATH`
   throw new OtaError('CONFIG_INVALID', text, {
-    hint: 'give http://HOST/PATH, https://HOST/PATH or the path of a folder from the root'
+    hint: 'use http://HOST/PATH, https://HOST/PATH or the absolute path of a folder'
   })
 }
 
-/** The address as it may be shown. */
-export function withoutLogin(at: string): string {
-  return at.replace(/^([a-z]+:\/\/)[^/]*@/i, '$1')
+/** Removes credentials from an address for display. */
+export function withoutLogin(address: string): string {
+  return address.replace(/^([a-z]+:\/\/)[^/]*@/i, '$1')
 }

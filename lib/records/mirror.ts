@@ -1,3 +1,4 @@
+/** The file formats of a mirror: its index and the block table of each core file. */
 import { concat, alloc, fromText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { coreBlockBytesMax, offlineCoresMax, offlinePapersMax } from '../base/limits.ts'
@@ -8,7 +9,7 @@ import { list } from './codec/lists.ts'
 import { id, u8, uint } from './codec/values.ts'
 import type { AuthId } from './frames/authority.ts'
 
-/** What a mirror says it has; each name is that of a file, in z-base-32. */
+/** The list of a mirror's files. File names are the ids in z-base-32. */
 export interface MirrorIndex {
   readonly network: Bytes
   /** Files `statements/<id>`, and how many signatures each has. */
@@ -36,29 +37,28 @@ const index: Codec<MirrorIndex> = tagged(
   })
 )
 
-/** 16 of tag, 32 of network, three counts, and the entries at their longest. */
-const indexWhole = {
+/** The size limit covers the tag, the network, three counts and the largest possible entries. */
+const indexOptions = {
   what: 'mirror index',
   bytesMax: 64 + offlinePapersMax * (60 + 32) + offlineCoresMax * 50
 }
 
-/** Largest index that is read. */
-export const mirrorIndexBytesMax = indexWhole.bytesMax
+export const mirrorIndexBytesMax = indexOptions.bytesMax
 
-/** Everything sorted. Throws `OVER_LIMIT` for more than one mirror has. */
+/** Sorts all lists. Throws `OVER_LIMIT` for too many entries. */
 export function encodeMirrorIndex(value: MirrorIndex): Bytes {
-  return encodeWhole(index, value, indexWhole.what)
+  return encodeWhole(index, value, indexOptions.what)
 }
 
 /** Throws `NOT_CANONICAL` and `OVER_LIMIT`. */
 export function decodeMirrorIndex(bytes: Bytes): MirrorIndex {
-  return decodeWhole(index, bytes, indexWhole)
+  return decodeWhole(index, bytes, indexOptions)
 }
 
-/** One block of a core as the table before the blocks has it. */
+/** An entry in the block table of a core file. */
 export interface BlockEntry {
   readonly size: number
-  /** Hypercore's hash of the block: all of them together make the key of the core. */
+  /** Hypercore's leaf hash. The core's key is derived from all leaves. */
   readonly leaf: Bytes
 }
 
@@ -82,21 +82,21 @@ export function encodeCoreTable(entries: readonly BlockEntry[]): Bytes {
 }
 
 /**
- * The table of a core of this many blocks and bytes. Throws `LENGTH_EXCEEDED` where the sizes are
- * not those of the core; the key is for the caller to compare.
+ * Decodes a block table. Throws `LENGTH_EXCEEDED` if the sizes do not match `core`. The caller must
+ * verify the key.
  */
 export function decodeCoreTable(bytes: Bytes, core: CoreRef): readonly BlockEntry[] {
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const entries: BlockEntry[] = []
   let sum = 0
-  for (let at = 0; at + entryBytes <= bytes.byteLength; at += entryBytes) {
-    const size = view.getUint32(at, true)
+  for (let offset = 0; offset + entryBytes <= bytes.byteLength; offset += entryBytes) {
+    const size = view.getUint32(offset, true)
     if (size > coreBlockBytesMax) throw wrongSizes(core)
     sum += size
-    entries.push({ size, leaf: bytes.slice(at + 4, at + entryBytes) })
+    entries.push({ size, leaf: bytes.slice(offset + 4, offset + entryBytes) })
   }
-  const isWhole = entries.length * entryBytes === bytes.byteLength && entries.length === core.blocks
-  if (!isWhole || sum !== core.bytes) throw wrongSizes(core)
+  const isComplete = entries.length * entryBytes === bytes.byteLength && entries.length === core.blocks
+  if (!isComplete || sum !== core.bytes) throw wrongSizes(core)
   return entries
 }
 

@@ -14,8 +14,8 @@ import { opt } from './codec/lists.ts'
 import { fixed, id, key, text, u32, uint, within } from './codec/values.ts'
 
 /**
- * What people hand to each other, one line of z-base-32 each: a request for a signature, the answer
- * to it, a signer's card, an invite.
+ * Records that signers exchange by hand, each as one line of z-base-32: signature requests, their
+ * answers, signer cards and invite files.
  */
 const REQUEST_TAG = 'upswell/request/1'
 const ANSWER_TAG = 'upswell/answer/1'
@@ -26,7 +26,7 @@ const request: Codec<Statement> = tagged(REQUEST_TAG, {
   read: (reader) => decodeStatement(reader.rest())
 })
 
-/** Please sign this; it carries the entries there are so far. Throws `OVER_LIMIT`. */
+/** Encodes a signature request, including the signatures so far. Throws `OVER_LIMIT`. */
 export function encodeRequest(statement: StatementParts): Bytes {
   return concat([fromText(REQUEST_TAG), encodeStatement(statement)])
 }
@@ -45,7 +45,7 @@ export interface Answer {
 
 const answer: Codec<Answer> = tagged(ANSWER_TAG, struct({ statement: id, entry: entryCodec }))
 
-/** Throws `OVER_LIMIT` for an entry that no reader would take. */
+/** Throws `OVER_LIMIT` for an oversized entry. */
 export function encodeAnswer(value: Answer): Bytes {
   return encodeWhole(answer, value, 'answer')
 }
@@ -55,13 +55,13 @@ export function decodeAnswer(bytes: Bytes): Answer {
   return decodeWhole(answer, bytes, { what: 'answer', bytesMax: 64 + entryBytesMax })
 }
 
-/** A signer's public half, as the founder of a network collects it. */
+/** A signer's public keys, as collected by the founder of a network. */
 export interface Card {
   readonly label: string
   readonly key: Bytes
   readonly feed: Bytes
   readonly draw: { readonly root: Bytes; readonly first: number } | null
-  /** Of `key`, over `cardCanonical`. */
+  /** Made by `key` over `cardCanonical`. */
   readonly signature: Bytes
 }
 
@@ -76,7 +76,7 @@ const cardFields = {
 const unsignedCard: Codec<CardFields> = tagged(CARD_TAG, struct<CardFields>(cardFields))
 const card: Codec<Card> = tagged(CARD_TAG, struct<Card>({ ...cardFields, signature: fixed(64) }))
 
-/** What the key of a card signs: all of it but the signature. */
+/** The signed bytes of a card: everything except the signature. */
 export function cardCanonical(fields: CardFields): Bytes {
   return encodeWhole(unsignedCard, fields, 'card')
 }
@@ -86,16 +86,16 @@ export function encodeCard(fields: CardFields, sign: (canonical: Bytes) => Bytes
   return encodeWhole(card, { ...fields, signature: sign(cardCanonical(fields)) }, 'card')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`; the signature is for `trust` to verify (S9). */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT` (S9). Does not verify the signature. */
 export function decodeCard(bytes: Bytes): Card {
   return decodeWhole(card, bytes, { what: 'card', bytesMax: 256 })
 }
 
-/** All that a new node needs: an invite, the seed of its key, and where to begin. Secret. */
+/** The secret a new node joins with: an invite, its key seed and a trust checkpoint. */
 export interface InviteFile {
   readonly invite: Invite
   readonly seed: Bytes
-  /** Checkpoint of the join string; of version 1 the id is the network id. */
+  /** The checkpoint of the join string. For version 1, `trustId` is the network id. */
   readonly join: { readonly version: number; readonly trustId: Bytes }
 }
 

@@ -1,9 +1,10 @@
+/** The format of the file `current`, which names the active release. */
 import { assert } from '../base/assert.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { isOtaError, OtaError } from '../base/errors.ts'
 import { crc32 } from './crc.ts'
 
-/** Name of a release in files of the home: its id in z-base-32. */
+/** A release id in z-base-32, as used in the node's files. */
 export type ReleaseName = string
 
 /** A release and the state generation it runs on. */
@@ -14,8 +15,8 @@ export interface Pair {
 }
 
 /**
- * The content of `current`: the one truth about what runs here. Replaced as a whole; `prev` null
- * means nothing ran before. `back` says by which way `prev` can be had again.
+ * The source of truth for what runs on a node, replaced atomically. `prev` is null after a first
+ * install, and `prev.back` says how to roll back.
  */
 export interface Pointer extends Pair {
   readonly v: 1
@@ -32,17 +33,14 @@ const pointerBytesMax = 512
 /** One line `<crc32> <json>\n`, below 512 bytes. */
 export function encodePointer(pointer: Pointer): Bytes {
   const { v, seq, op, release, gen, phase, prev } = pointer
-  const kept = prev === null ? null : { release: prev.release, gen: prev.gen, back: prev.back }
-  const json = JSON.stringify({ v, seq, op, release, gen, phase, prev: kept })
+  const previous = prev === null ? null : { release: prev.release, gen: prev.gen, back: prev.back }
+  const json = JSON.stringify({ v, seq, op, release, gen, phase, prev: previous })
   const bytes = fromText(`${crc32(fromText(json))} ${json}\n`)
   assert(bytes.byteLength < pointerBytesMax, 'a pointer fits 512 bytes')
   return bytes
 }
 
-/**
- * Reads `current`. Throws `JOURNAL_DAMAGED` for anything an `encodePointer` of this version did not
- * write and `JOURNAL_NEWER` for a higher `v`.
- */
+/** Throws `JOURNAL_NEWER` for a higher `v`, and `JOURNAL_DAMAGED` for anything else invalid. */
 export function decodePointer(bytes: Bytes): Pointer {
   const text = bytes.byteLength < pointerBytesMax ? toText(bytes) : ''
   const found = /^([0-9a-f]{8}) (\{.*\})\n$/.exec(text)
@@ -56,7 +54,7 @@ export function decodePointer(bytes: Bytes): Pointer {
   }
 }
 
-/** What `current` says; null: there is none, or none that can be read. */
+/** Like `decodePointer`, but returns null for a missing or unreadable file. */
 export function readablePointer(bytes: Bytes | null): Pointer | null {
   if (bytes === null) return null
   try {
@@ -67,7 +65,7 @@ export function readablePointer(bytes: Bytes | null): Pointer | null {
   }
 }
 
-/** A pointer out of parsed JSON; throws `JOURNAL_NEWER` or `JOURNAL_DAMAGED`. */
+/** Validates a parsed pointer. Throws `JOURNAL_NEWER` or `JOURNAL_DAMAGED`. */
 export function checkPointer(value: unknown): Pointer {
   const fields = asRecord(value)
   const version = asCount(fields['v'])
@@ -75,17 +73,17 @@ export function checkPointer(value: unknown): Pointer {
     throw new OtaError('JOURNAL_NEWER', `the pointer has format ${version}, known is 1`)
   }
   const phase = fields['phase']
-  if (version !== 1 || (phase !== 'trial' && phase !== 'committed')) throw bad('pointer')
+  if (version !== 1 || (phase !== 'trial' && phase !== 'committed')) throw invalid('pointer')
   const prev = fields['prev'] === null ? null : checkPrevious(fields['prev'])
   const { release, gen } = checkPair(fields)
   return { v: 1, seq: asCount(fields['seq']), op: asCount(fields['op']), release, gen, phase, prev }
 }
 
-/** A release and generation out of parsed JSON; throws `JOURNAL_DAMAGED`. */
+/** Validates a parsed release and generation. Throws `JOURNAL_DAMAGED`. */
 export function checkPair(value: unknown): Pair {
   const { release, gen } = asRecord(value)
   if (!isReleaseName(release) || typeof gen !== 'string' || !/^\d+-\d+$/.test(gen)) {
-    throw bad('pair')
+    throw invalid('pair')
   }
   return { release, gen }
 }
@@ -97,20 +95,20 @@ export function isReleaseName(value: unknown): value is ReleaseName {
 
 /** A JSON object; throws `JOURNAL_DAMAGED`. */
 export function asRecord(value: unknown): Readonly<Record<string, unknown>> {
-  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw bad('object')
-  // An object that is no array has only string keys after JSON.parse.
+  if (typeof value !== 'object' || value === null || Array.isArray(value)) throw invalid('object')
+  // Objects from JSON.parse have only string keys.
   return value as Readonly<Record<string, unknown>>
 }
 
-/** A whole number from 0; throws `JOURNAL_DAMAGED`. */
+/** A non-negative integer; throws `JOURNAL_DAMAGED`. */
 export function asCount(value: unknown): number {
-  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw bad('number')
+  if (typeof value !== 'number' || !Number.isSafeInteger(value) || value < 0) throw invalid('number')
   return value
 }
 
 function checkPrevious(value: unknown): NonNullable<Pointer['prev']> {
   const { back } = asRecord(value)
-  if (back !== 'code' && back !== 'snapshot' && back !== 'none') throw bad('way back')
+  if (back !== 'code' && back !== 'snapshot' && back !== 'none') throw invalid('rollback mode')
   return { ...checkPair(value), back }
 }
 
@@ -118,6 +116,6 @@ function damaged(cause?: unknown): OtaError {
   return new OtaError('JOURNAL_DAMAGED', 'the pointer "current" is damaged', { cause })
 }
 
-function bad(what: string): OtaError {
-  return new OtaError('JOURNAL_DAMAGED', `the record holds no valid ${what}`)
+function invalid(subject: string): OtaError {
+  return new OtaError('JOURNAL_DAMAGED', `the record holds no valid ${subject}`)
 }

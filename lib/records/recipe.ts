@@ -1,3 +1,4 @@
+/** Parses `ota-build.json`, the recipe for building a release from source. */
 import { fromHex, type Bytes } from '../base/bytes.ts'
 import { dependenciesMax } from '../base/limits.ts'
 import { GIB, MIB, SECOND } from '../base/units.ts'
@@ -6,14 +7,14 @@ import { Field } from './ota-json/field.ts'
 import { parseJson } from './ota-json/json.ts'
 import type { Argv } from './ota-json/types.ts'
 
-/** The recipe's file, at the top of the source. */
+/** Located at the root of the source. */
 export const recipeFile = 'ota-build.json'
 
 const stepsMax = 32
 const toolsMax = 8
 const toolchainBytesMax = 64
 
-/** Something vendored: a file by the BLAKE2b-256 of its bytes, a folder by its tree digest. */
+/** A vendored file (hashed with BLAKE2b-256) or folder (identified by its tree digest). */
 export interface Dependency {
   readonly path: string
   readonly hash: Bytes
@@ -21,29 +22,29 @@ export interface Dependency {
 
 /** How a source becomes a tree. Everything the build may use is named here. */
 export interface Recipe {
-  /** Programs whose own version must be this one, by name. */
+  /** The exact version required of each program. */
   readonly toolchain: ReadonlyMap<string, string>
-  /** Run in order in the top folder of the source; no shell looks at the words. */
+  /** Commands run in order from the source root, without a shell. */
   readonly steps: readonly Argv[]
-  /** The folder of the source that is the tree afterwards. */
+  /** The output folder, which becomes the release tree. */
   readonly out: string
-  /** Environment beside what every build gets. */
+  /** Variables added to the standard build environment. */
   readonly env: ReadonlyMap<string, string>
-  /** Folders in which nothing may lie but the dependencies. */
+  /** Folders that may contain only the listed dependencies. */
   readonly vendor: readonly string[]
   readonly dependencies: readonly Dependency[]
-  /** All steps together. */
+  /** The limit for all steps together. */
   readonly timeoutMs: number
-  /** Of each process. */
+  /** The limit per process. */
   readonly memoryBytes: number
 }
 
 /**
- * The one validator of `ota-build.json`, for publisher, builder and node alike: exact types and
- * ranges, no unknown key but `x-…`. Throws `BAD_TREE` with the path and a hint.
+ * Parses and validates a recipe for publishers, builders and nodes. Rejects unknown keys except
+ * `x-…`. Throws `BAD_TREE` with the path and a hint.
  */
 export function decodeRecipe(bytes: Bytes): Recipe {
-  const at = new Field(parseJson(bytes, recipeFile), '', recipeFile).object(
+  const get = new Field(parseJson(bytes, recipeFile), '', recipeFile).object(
     'build',
     'toolchain',
     'steps',
@@ -54,22 +55,22 @@ export function decodeRecipe(bytes: Bytes): Recipe {
     'timeout',
     'memory'
   )
-  at('build').oneOf(1)
-  const steps = at('steps').list(stepsMax).map(readHook)
-  if (steps.length === 0) at('steps').fail('names no step')
-  const vendor = at('vendor').or([], (one) => one.set(16, readTreePath))
-  const out = readTreePath(at('out'))
-  const kept = [...vendor, recipeFile].find((path) => isWithin(path, out) || isWithin(out, path))
-  if (kept !== undefined) at('out').fail(`is, holds or lies in "${kept}"`)
+  get('build').oneOf(1)
+  const steps = get('steps').list(stepsMax).map(readHook)
+  if (steps.length === 0) get('steps').fail('names no step')
+  const vendor = get('vendor').or([], (item) => item.set(16, readTreePath))
+  const out = readTreePath(get('out'))
+  const overlapping = [...vendor, recipeFile].find((path) => isWithin(path, out) || isWithin(out, path))
+  if (overlapping !== undefined) get('out').fail(`is, holds or lies in "${overlapping}"`)
   return {
-    toolchain: readToolchain(at('toolchain')),
+    toolchain: readToolchain(get('toolchain')),
     steps,
     out,
-    env: at('env').or(new Map(), readEnv),
+    env: get('env').or(new Map(), readEnv),
     vendor,
-    dependencies: at('dependencies').or([], (one) => readDependencies(one, vendor)),
-    timeoutMs: at('timeout').or(600 * SECOND, (one) => one.seconds(1, 21_600)),
-    memoryBytes: at('memory').or(2 * GIB, (one) => one.integer(64 * MIB, 1_024 * GIB))
+    dependencies: get('dependencies').or([], (item) => readDependencies(item, vendor)),
+    timeoutMs: get('timeout').or(600 * SECOND, (item) => item.seconds(1, 21_600)),
+    memoryBytes: get('memory').or(2 * GIB, (item) => item.integer(64 * MIB, 1_024 * GIB))
   }
 }
 
@@ -81,16 +82,16 @@ export function toolchainText(toolchain: ReadonlyMap<string, string>): string {
     .join(', ')
 }
 
-/** Whether `path` is `folder` or lies somewhere below it. */
+/** Whether `path` is `folder` or inside it. */
 export function isWithin(path: string, folder: string): boolean {
   return path === folder || path.startsWith(`${folder}/`)
 }
 
-/** At least one tool, or nothing would say which machine gives the signed bytes. */
+/** Requires at least one tool, since a build is reproducible only with a known toolchain. */
 function readToolchain(field: Field): Recipe['toolchain'] {
   const tools = new Map<string, string>()
   for (const [name, version] of field.entries(toolsMax)) {
-    if (!/^[A-Za-z0-9][A-Za-z0-9._+-]{0,31}$/.test(name)) version.fail('no name of a program')
+    if (!/^[A-Za-z0-9][A-Za-z0-9._+-]{0,31}$/.test(name)) version.fail('invalid program name')
     tools.set(name, version.text(32, /^[A-Za-z0-9][A-Za-z0-9._+-]*$/))
   }
   if (tools.size === 0) field.fail('names no program', 'as "toolchain": { "node": "20.20.2" }')
@@ -101,19 +102,19 @@ function readToolchain(field: Field): Recipe['toolchain'] {
 
 function readDependencies(field: Field, vendor: readonly string[]): readonly Dependency[] {
   const dependencies: Dependency[] = []
-  for (const one of field.list(dependenciesMax)) {
-    const at = one.object('path', 'hash')
-    const path = readTreePath(at('path'))
+  for (const item of field.list(dependenciesMax)) {
+    const get = item.object('path', 'hash')
+    const path = readTreePath(get('path'))
     if (!vendor.some((folder) => isWithin(path, folder))) {
-      at('path').fail(
+      get('path').fail(
         `"${path}" lies in no folder of vendor`,
         'name the folder of all dependencies: "vendor": ["vendor"]'
       )
     }
-    const other = dependencies.find((before) => isWithin(path, before.path))
-    const within = other ?? dependencies.find((before) => isWithin(before.path, path))
-    if (within !== undefined) at('path').fail(`"${path}" and "${within.path}" overlap`)
-    dependencies.push({ path, hash: fromHex(at('hash').text(64, /^[0-9a-f]{64}$/)) })
+    const other = dependencies.find((earlier) => isWithin(path, earlier.path))
+    const within = other ?? dependencies.find((earlier) => isWithin(earlier.path, path))
+    if (within !== undefined) get('path').fail(`"${path}" and "${within.path}" overlap`)
+    dependencies.push({ path, hash: fromHex(get('hash').text(64, /^[0-9a-f]{64}$/)) })
   }
   return dependencies
 }

@@ -1,3 +1,4 @@
+/** The policy extensions for operator votes and external endorsement. */
 import type { Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
@@ -5,25 +6,25 @@ import type { Ext } from '../codec/lists.ts'
 import { key, ppm, text, within, uint } from '../codec/values.ts'
 import { policyTags } from './body.ts'
 
-/** What a vote needs beside the shares that the policy names (`others.votes…`). */
+/** Vote parameters in addition to the policy's `others.votes…` fields. */
 export interface Ballot {
-  /** Share of all weight that must have voted, whatever it said. */
+  /** The share of the total weight that must vote, including abstentions. */
   readonly turnoutPpm: number
-  /** All weight that may vote, as it was known when the release was drafted. */
+  /** The total voting weight when the release was drafted. */
   readonly weight: number
 }
 
-/** The one key outside of the trust that must endorse a release before it is installed. */
+/** A key outside the trust that must endorse a release before it is installed. */
 export interface Endorser {
   readonly key: Bytes
-  /** For people: an auditor, a governance contract. */
+  /** Display name, such as that of an auditor. */
   readonly name: string
 }
 
-/** What a policy says in one extension; one that cannot be read asks for it to be held. */
+/** A decoded policy extension. An unreadable one holds the release. */
 export type Term<T> = T | 'none' | 'unreadable'
 
-/** More weight than this may vote in no network. */
+/** The maximum total voting weight of a network. */
 export const ballotWeightMax = 16_777_216
 
 const ballot: Codec<Ballot> = struct({
@@ -32,28 +33,26 @@ const ballot: Codec<Ballot> = struct({
 })
 
 const endorser: Codec<Endorser> = refine(struct({ key, name: text(32) }), ({ name }, fail) => {
-  if (name === '') fail('NOT_CANONICAL', 'an endorser has a name')
+  if (name === '') fail('NOT_CANONICAL', 'endorser name must not be empty')
 })
 
-/** How a vote on the release is counted. */
 export function ballotOf(ext: readonly Ext[]): Term<Ballot> {
   return readTerm(ext, policyTags.ballot, ballot)
 }
 
-/** Who outside of the trust must endorse the release. */
 export function endorserOf(ext: readonly Ext[]): Term<Endorser> {
   return readTerm(ext, policyTags.endorser, endorser)
 }
 
 /**
- * The extensions with these terms in place of those they had; null: without. Throws
- * `NOT_CANONICAL` or `OVER_LIMIT` for values without a canonical form.
+ * Replaces the ballot and endorser extensions; null removes one. Throws `NOT_CANONICAL` or
+ * `OVER_LIMIT` for values without a canonical form.
  */
 export function withAssent(
   ext: readonly Ext[],
   terms: { readonly ballot: Ballot | null; readonly endorser: Endorser | null }
 ): readonly Ext[] {
-  const own: readonly number[] = [policyTags.ballot, policyTags.endorser]
+  const replacedTags: readonly number[] = [policyTags.ballot, policyTags.endorser]
   const added = [
     ...(terms.ballot === null
       ? []
@@ -62,13 +61,13 @@ export function withAssent(
       ? []
       : [{ tag: policyTags.endorser, bytes: encodeWhole(endorser, terms.endorser, 'endorser') }])
   ]
-  const others = ext.filter(({ tag }) => !own.includes(tag))
+  const others = ext.filter(({ tag }) => !replacedTags.includes(tag))
   return [...others, ...added].toSorted((a, b) => a.tag - b.tag)
 }
 
-/** One extension of a policy, read whole. */
+/** Decodes the extension with the given tag. */
 export function readTerm<T>(ext: readonly Ext[], tag: number, codec: Codec<T>): Term<T> {
-  const found = ext.find((one) => one.tag === tag)
+  const found = ext.find((extension) => extension.tag === tag)
   if (found === undefined) return 'none'
   try {
     return decodeWhole(codec, found.bytes, { what: 'policy extension', bytesMax: 1_024 })

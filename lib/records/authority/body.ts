@@ -1,3 +1,4 @@
+/** Encodes and decodes the body of an authority statement according to its type. */
 import { unreachable } from '../../base/assert.ts'
 import { equal, isZero, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -36,14 +37,14 @@ export function encodeBody(body: KnownBody): { readonly type: number; readonly b
 }
 
 /**
- * What a statement says. Throws `UNSUPPORTED` for an unknown type below 128 (S10), `WRONG_NETWORK`
- * where the network does not fit the body (S8), and what the decoder of its body throws. A critical
- * extension is no throw, so that the statement is kept and spread: see `criticalExt`.
+ * Throws `UNSUPPORTED` for an unknown type below 128 (S10), `WRONG_NETWORK` if the network does not
+ * match the body (S8), or the body decoder's error. An unknown critical extension does not throw,
+ * so that the statement is still stored and relayed: see `hasUnknownCritical`.
  */
 export function decodeBody({ network, type, body }: Statement): Body {
   switch (type) {
     case STATEMENT.trust:
-      return { tag: 'trust', trust: checkFirst(network, decodeTrust(body)) }
+      return { tag: 'trust', trust: checkTrustNetwork(network, decodeTrust(body)) }
     case STATEMENT.release:
       return { tag: 'release', release: checkHead(network, decodeRelease(body)) }
     case STATEMENT.control:
@@ -61,18 +62,16 @@ export function decodeBody({ network, type, body }: Statement): Body {
   }
 }
 
-/** Extensions of a policy that every reader of this version follows, or holds. */
+/** The policy extension tags that this version supports. */
 export const policyTags = { metrics: 1, stops: 2, strata: 3, ballot: 16, endorser: 17 } as const
 
-/** What a policy carries that this version does not know. */
+/** The policy extensions that this version does not support. */
 export function unknownInPolicy(ext: readonly Ext[]): readonly Ext[] {
   const known: readonly number[] = Object.values(policyTags)
   return ext.filter(({ tag }) => !known.includes(tag))
 }
 
-/**
- * Whether it carries something that a reader must know to act on it: do not act, do spread (S10).
- */
+/** Whether the body has an unknown critical extension or role. Relay it, but do not act (S10). */
 export function criticalExt(body: Body): boolean {
   switch (body.tag) {
     case 'trust':
@@ -96,8 +95,8 @@ function isUnknown(role: number): boolean {
   return role < 128 && !knownRoles.has(role)
 }
 
-/** The first trust, and nothing else, has zeros for a network: its hash is the network id. */
-function checkFirst(network: Bytes, trust: Trust): Trust {
+/** Only the first trust has a zero network id, because its own hash becomes that id. */
+function checkTrustNetwork(network: Bytes, trust: Trust): Trust {
   if (isZero(network) === (trust.version === 1)) return trust
   throw new OtaError('WRONG_NETWORK', `trust version ${trust.version} with a wrong network id`, {
     facts: { version: trust.version }
@@ -106,8 +105,8 @@ function checkFirst(network: Bytes, trust: Trust): Trust {
 
 function checkHead<T extends { readonly head: Head }>(network: Bytes, body: T): T {
   const { trustVersion, trustId } = body.head
-  const fits = !isZero(network) && (trustVersion > 1 || equal(trustId, network))
-  if (fits) return body
+  const matches = !isZero(network) && (trustVersion > 1 || equal(trustId, network))
+  if (matches) return body
   throw new OtaError('WRONG_NETWORK', `names trust ${trustVersion} of another network`, {
     facts: { trustVersion }
   })

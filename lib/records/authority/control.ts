@@ -10,14 +10,14 @@ export interface Control {
   readonly head: Head
   readonly action: 'pause' | 'resume' | 'abort' | 'widen'
   readonly release: Bytes
-  /** Resume: the new number (highest known + 1); others: the number in force. */
+  /** For a resume, the highest known resume number + 1. Otherwise the current number. */
   readonly resume: number
   readonly floor: Floor
-  /** Widen: the plan entry to go to; others: 0. */
+  /** The target stage of a widen; otherwise 0. */
   readonly stage: number
-  /** Resume: controls, brakes and disputed attestations that end here; others: empty. */
+  /** The controls, brakes and disputed attestations that a resume lifts; otherwise empty. */
   readonly lifts: readonly Bytes[]
-  /** Resume: reporting keys that no longer count; others: empty. */
+  /** The reporting keys that a resume excludes; otherwise empty. */
   readonly exclude: readonly Bytes[]
   readonly reason: string
   readonly ext: readonly Ext[]
@@ -39,7 +39,7 @@ const control: Codec<Control> = refine(
   checkControl
 )
 
-/** A field that an action has no use for is empty, so that it cannot carry anything unread. */
+/** Fields that an action does not use must be empty, so that they cannot carry hidden data. */
 function checkControl(value: Control, fail: Fail): void {
   const { action } = value
   if (action !== 'abort' && value.floor.tag !== 'none') {

@@ -1,8 +1,9 @@
+/** Encodes, decodes and normalises the signature entries of a statement. */
 import { compare, concat, type Bytes } from '../../base/bytes.ts'
 import { encodeWhole, decodeWhole } from '../codec/codec.ts'
 import { entry as entryCodec, type Entry, type Signature } from './statement.ts'
 
-/** Ed25519, the one algorithm of version 1. */
+/** The only algorithm in version 1. */
 const ALG_ED25519 = 1
 const KEY_BYTES = 32
 const SIGNED_BYTES = 96
@@ -10,11 +11,10 @@ const SIGNED_BYTES = 96
 const PROOF_BYTES = 416
 
 /**
- * The signature in an entry, or null for another algorithm or length: such an entry is no fault, it
- * counts for nothing (S5, S11).
+ * Returns null for an unknown algorithm or length. Such entries are ignored, not errors (S5, S11).
  */
 export function decodeEntry(entry: Entry): Signature | null {
-  if (!counts(entry)) return null
+  if (!isSupported(entry)) return null
   const { bytes } = entry
   return {
     key: bytes.subarray(0, KEY_BYTES),
@@ -27,7 +27,7 @@ export function encodeEntry({ key, signature, proof }: Signature): Entry {
   return { alg: ALG_ED25519, bytes: concat(proof ? [key, signature, proof] : [key, signature]) }
 }
 
-/** An entry by itself, as answers between signers carry it. Throws `OVER_LIMIT`. */
+/** Encodes a standalone entry, as exchanged between signers. Throws `OVER_LIMIT`. */
 export function entryBytes(entry: Entry): Bytes {
   return encodeWhole(entryCodec, entry, 'signature entry')
 }
@@ -38,26 +38,25 @@ export function parseEntry(bytes: Bytes): Entry {
 }
 
 /**
- * Entries as a writer lays them down: sorted by their bytes, one per key, none that counts for
- * nothing. Of two of one key the one with a proof stays, else the smaller. Give it valid entries
- * only: validity is not known here.
+ * Returns the supported entries sorted by their encoding, one per key. For duplicates, the one with
+ * a proof wins, then the smaller. The caller must have verified the signatures.
  */
 export function normaliseEntries(entries: readonly Entry[]): readonly Entry[] {
   if (isNormal(entries)) return entries
-  const kept: Entry[] = []
+  const unique: Entry[] = []
   let last: Entry | null = null
-  for (const entry of inOrderOf(entries.filter(counts), byKey)) {
-    if (last === null || compareKeys(last, entry) !== 0) kept.push(entry)
+  for (const entry of sortEntries(entries.filter(isSupported), byKey)) {
+    if (last === null || compareKeys(last, entry) !== 0) unique.push(entry)
     last = entry
   }
-  return inOrderOf(kept, asWritten)
+  return sortEntries(unique, byEncoding)
 }
 
-/** Sorted; a handful, as signatures are, by insertion: sorting at large costs more to set up. */
-function inOrderOf(list: Entry[], order: (a: Entry, b: Entry) => number): readonly Entry[] {
+/** Uses in-place insertion sort for short lists, where it beats the built-in sort. */
+function sortEntries(list: Entry[], order: (a: Entry, b: Entry) => number): readonly Entry[] {
   if (list.length > 16) return list.toSorted(order)
-  for (let at = 1; at < list.length; at++) {
-    for (let to = at; to > 0; to--) {
+  for (let index = 1; index < list.length; index++) {
+    for (let to = index; to > 0; to--) {
       const before = list[to - 1]
       const entry = list[to]
       if (before === undefined || entry === undefined || order(before, entry) <= 0) break
@@ -68,7 +67,7 @@ function inOrderOf(list: Entry[], order: (a: Entry, b: Entry) => number): readon
   return list
 }
 
-/** Most lists are in order already: writers laid them down. */
+/** Fast path: most lists are already normalised. */
 function isNormal(entries: readonly Entry[]): boolean {
   let last: Entry | null = null
   for (const entry of entries) {
@@ -79,26 +78,26 @@ function isNormal(entries: readonly Entry[]): boolean {
   return true
 }
 
-function counts({ alg, bytes: { byteLength } }: Entry): boolean {
+function isSupported({ alg, bytes: { byteLength } }: Entry): boolean {
   if (alg !== ALG_ED25519) return false
   return byteLength === SIGNED_BYTES || byteLength === SIGNED_BYTES + PROOF_BYTES
 }
 
-/** By key; of one key that which stays comes first. */
+/** Orders by key, with the preferred duplicate first. */
 function byKey(a: Entry, b: Entry): number {
   const order = compareKeys(a, b)
   return order || b.bytes.byteLength - a.bytes.byteLength || compare(a.bytes, b.bytes)
 }
 
 function compareKeys({ bytes: a }: Entry, { bytes: b }: Entry): number {
-  for (let at = 0; at < KEY_BYTES; at++) {
-    const difference = (a[at] ?? 0) - (b[at] ?? 0)
+  for (let index = 0; index < KEY_BYTES; index++) {
+    const difference = (a[index] ?? 0) - (b[index] ?? 0)
     if (difference !== 0) return difference
   }
   return 0
 }
 
-/** The order of `entryBytes`: one algorithm, the length before the rest, and two lengths only. */
-function asWritten(a: Entry, b: Entry): number {
+/** Equivalent to comparing `entryBytes`, given one algorithm and only two possible lengths. */
+function byEncoding(a: Entry, b: Entry): number {
   return a.bytes.byteLength - b.bytes.byteLength || compare(a.bytes, b.bytes)
 }

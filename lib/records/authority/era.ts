@@ -13,7 +13,7 @@ export interface Era {
   readonly name: string
   /** 0 to 31, in `eraBits` of a census. */
   readonly bit: number
-  /** Per name, only rises. */
+  /** Increases with each statement about the same era. */
   readonly seq: number
   readonly source: 'time' | 'counter'
   /** Name of the app's counter, "" where the source is time. */

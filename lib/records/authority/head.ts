@@ -1,12 +1,13 @@
+/** Fields shared by several statement bodies. */
 import { unreachable } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { struct, type Codec } from '../codec/codec.ts'
 import { id, ms, uint, within } from '../codec/values.ts'
 
-/** What types 2 to 5 begin with: the trust they name and when they were issued. */
+/** The start of every body except a trust: the trust it was signed under and its issue time. */
 export interface Head {
   readonly trustVersion: number
-  /** Id of that trust; of T1 the network id. */
+  /** For trust version 1, this is the network id. */
   readonly trustId: Bytes
   readonly issuedMs: number
 }
@@ -22,7 +23,7 @@ export const head: Codec<Head> = struct({
   issuedMs: ms
 })
 
-/** One byte, and the id of the release if it is 2. */
+/** A tag byte, followed by a release id if the tag is 2. */
 export const floor: Codec<Floor> = {
   write(writer, value) {
     switch (value.tag) {

@@ -1,3 +1,4 @@
+/** Invites and certificates, which together prove that a node is a member of a network. */
 import { concat, copy, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { membershipBytesMax } from '../../base/limits.ts'
@@ -15,7 +16,7 @@ import { ext, list, type Ext } from '../codec/lists.ts'
 import { Reader } from '../codec/reader.ts'
 import { fixed, key, ms, name, text, u16, u8, within } from '../codec/values.ts'
 
-/** Domain tags of the two records; their first byte is 0x75, as of no evidence. */
+/** Domain tags. Their first byte, 0x75, distinguishes these records from evidence. */
 const INVITE_TAG = 'upswell/invite/1'
 const CERTIFICATE_TAG = 'upswell/certificate/1'
 
@@ -24,12 +25,12 @@ export interface Label {
   readonly value: string
 }
 
-/** A key pair's public half, signed by an enrol key for a number of slots. */
+/** A public key that an enrol key has authorized to certify a number of slots. */
 export interface Invite {
   readonly network: Bytes
   readonly invite: Bytes
   readonly issuedMs: number
-  /** End of its use for new certificates; 0 none. */
+  /** The last time at which it can issue certificates; 0 for no expiry. */
   readonly notAfterMs: number
   readonly slots: number
   readonly weight: number
@@ -53,19 +54,19 @@ export interface Certificate {
   readonly signature: Bytes
 }
 
-/** Invite and certificate as they travel together; at most 1,024 bytes. */
+/** An invite and certificate with their combined encoding of at most 1,024 bytes. */
 export interface Membership {
   readonly invite: Invite
   readonly certificate: Certificate
   readonly wire: Bytes
 }
 
-/** What an enrol key signs. */
+/** The fields signed by the enrol key. */
 export type InviteFields = Omit<Invite, 'canonical' | 'signature'>
-/** What an invite key signs. */
+/** The fields signed by the invite key. */
 export type CertificateFields = Omit<Certificate, 'canonical' | 'signature'>
 
-const whole = { what: 'membership', bytesMax: membershipBytesMax }
+const decodeOptions = { what: 'membership', bytesMax: membershipBytesMax }
 const signatureField = fixed(64)
 
 const inviteFields: Codec<InviteFields> = refine(
@@ -85,7 +86,7 @@ const inviteFields: Codec<InviteFields> = refine(
 )
 
 function checkInvite({ labels, issuedMs, notAfterMs }: InviteFields, fail: Fail): void {
-  // Two values under one name would let two readers see two nodes.
+  // Different readers could resolve a duplicate label differently.
   if (new Set(labels.map((label) => label.name)).size < labels.length) {
     fail('NOT_CANONICAL', 'a label name twice')
   }
@@ -125,61 +126,61 @@ const certificate = tagged(CERTIFICATE_TAG, certificateFields)
 export const signedInvite: Codec<Invite> = signed(invite)
 const signedCertificate: Codec<Certificate> = signed(certificate)
 
-/** C of an invite: what the enrol key signs. Throws `NOT_CANONICAL`, `OVER_LIMIT`. */
+/** The canonical bytes that the enrol key signs. Throws `NOT_CANONICAL` or `OVER_LIMIT`. */
 export function encodeInvite(fields: InviteFields): Bytes {
   const canonical = encodeWhole(invite, fields, 'invite')
-  checkSize(canonical.byteLength, whole)
+  checkSize(canonical.byteLength, decodeOptions)
   return canonical
 }
 
 /** An invite and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT` (S9). */
 export function decodeInvite(bytes: Bytes): Invite {
-  return decodeWhole(signedInvite, bytes, { ...whole, what: 'invite' })
+  return decodeWhole(signedInvite, bytes, { ...decodeOptions, what: 'invite' })
 }
 
-/** C of a certificate: what the invite key signs. Throws `NOT_CANONICAL`. */
+/** The canonical bytes that the invite key signs. Throws `NOT_CANONICAL`. */
 export function encodeCertificate(fields: CertificateFields): Bytes {
   return encodeWhole(certificate, fields, 'certificate')
 }
 
 /** A certificate and its signature, all of `bytes`. Throws `NOT_CANONICAL`, `OVER_LIMIT` (S9). */
 export function decodeCertificate(bytes: Bytes): Certificate {
-  return decodeWhole(signedCertificate, bytes, { ...whole, what: 'certificate' })
+  return decodeWhole(signedCertificate, bytes, { ...decodeOptions, what: 'certificate' })
 }
 
 type Signed = Pick<Invite, 'canonical' | 'signature'>
 
-/** Invite and certificate as they travel. Throws what `decodeMembership` throws. */
-export function encodeMembership(first: Signed, second: Signed): Membership {
-  const parts = [first.canonical, first.signature, second.canonical, second.signature]
+/** Combines a signed invite and certificate. Throws like `decodeMembership`. */
+export function encodeMembership(invitePart: Signed, certificatePart: Signed): Membership {
+  const parts = [invitePart.canonical, invitePart.signature, certificatePart.canonical, certificatePart.signature]
   return decodeMembership(concat(parts))
 }
 
 /**
- * Invite ‖ signature ‖ certificate ‖ signature, and whether the two belong together. Throws
- * `OVER_LIMIT`, `NOT_CANONICAL`, or `WRONG_NETWORK` where the two name different networks or not
- * `network`, if given (S8). Signatures are for `trust` to verify.
+ * Decodes invite ‖ signature ‖ certificate ‖ signature and checks that they match. Throws
+ * `OVER_LIMIT`, `NOT_CANONICAL`, or `WRONG_NETWORK` if their networks differ from each other or
+ * from `network` (S8). Does not verify the signatures.
  */
 export function decodeMembership(bytes: Bytes, network?: Bytes): Membership {
-  checkSize(bytes.byteLength, whole)
-  const reader = new Reader(bytes, whole.what)
-  const first = reader.field('invite', () => signedInvite.read(reader))
-  const second = reader.field('certificate', () => signedCertificate.read(reader))
+  checkSize(bytes.byteLength, decodeOptions)
+  const reader = new Reader(bytes, decodeOptions.what)
+  const invitePart = reader.field('invite', () => signedInvite.read(reader))
+  const certificatePart = reader.field('certificate', () => signedCertificate.read(reader))
   reader.end()
-  if (!equal(first.network, second.network) || !equal(first.network, network ?? first.network)) {
+  if (!equal(invitePart.network, certificatePart.network) || !equal(invitePart.network, network ?? invitePart.network)) {
     throw new OtaError('WRONG_NETWORK', 'membership: made for another network')
   }
-  checkFit(first, second, (code, reason) => reader.fail(code, reason))
-  return { invite: first, certificate: second, wire: copy(bytes) }
+  checkMatch(invitePart, certificatePart, (code, reason) => reader.fail(code, reason))
+  return { invite: invitePart, certificate: certificatePart, wire: copy(bytes) }
 }
 
-function checkFit(first: Invite, second: Certificate, fail: Fail): void {
-  if (!equal(first.invite, second.invite)) fail('NOT_CANONICAL', 'certificate of another invite')
-  if (second.slot >= first.slots) {
-    fail('NOT_CANONICAL', `slot ${second.slot}, the invite has ${first.slots}`)
+function checkMatch(invitePart: Invite, certificatePart: Certificate, fail: Fail): void {
+  if (!equal(invitePart.invite, certificatePart.invite)) fail('NOT_CANONICAL', 'certificate of another invite')
+  if (certificatePart.slot >= invitePart.slots) {
+    fail('NOT_CANONICAL', `slot ${certificatePart.slot}, the invite has ${invitePart.slots}`)
   }
-  const late = first.notAfterMs !== 0 && second.issuedMs > first.notAfterMs
-  if (second.issuedMs < first.issuedMs || late) {
+  const late = invitePart.notAfterMs !== 0 && certificatePart.issuedMs > invitePart.notAfterMs
+  if (certificatePart.issuedMs < invitePart.issuedMs || late) {
     fail('NOT_CANONICAL', 'certificate issued outside the time of its invite')
   }
 }

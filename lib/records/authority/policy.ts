@@ -1,3 +1,4 @@
+/** The binary format of a release's rollout policy. */
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, remembered, struct, type Codec } from '../codec/codec.ts'
@@ -18,10 +19,11 @@ import {
 } from '../codec/values.ts'
 
 /**
- * One entry of the signed plan. Shares in ppm, times in ms, quotas and reporter counts in nodes.
+ * One stage of the plan. `kT` and `kC` are the numbers of treated and control reporters; `qT` and
+ * `qC` are the quotas needed to start baking.
  */
 export interface Stage {
-  /** 0 everybody, 1 the nodes on the release that this one `fixes`. */
+  /** The cohort: 0 for all nodes, 1 for those on the release that this one `fixes`. */
   readonly who: number
   readonly sharePpm: number
   readonly bakeMs: number
@@ -48,15 +50,15 @@ export interface Window {
   readonly tz: string
 }
 
-/** A release that must be passed through, or that ends a line. */
+/** A barrier (a release that cannot be skipped) or a dead end. */
 export interface Waypoint {
   readonly release: Bytes
   readonly reason: string
 }
 
 /**
- * The policy of a release as it is signed: plain numbers, every field always there, in the order of
- * the bytes. Ranges are judged by `rollout/policy.ts`, at `propose` and again on every node.
+ * A policy as it is signed. All fields are required and listed in wire order. `checkPolicy`
+ * validates the ranges, at `propose` and again on every node.
  */
 export interface Policy {
   readonly how: {
@@ -128,13 +130,13 @@ export interface Policy {
     readonly retryHost: number
     readonly retryTimedOut: number
     readonly maxParallel: number
-    /** 0 none. */
+    /** 0 if unset. */
     readonly startAtMs: number
-    /** 0 none. */
+    /** 0 if unset. */
     readonly endAtMs: number
     readonly endBehavior: 'stop' | 'cancel' | 'force'
     readonly windows: readonly Window[]
-    /** 0 none. */
+    /** 0 if unset. */
     readonly endOfLifeMs: number
   }
   readonly who: {
@@ -159,7 +161,7 @@ export interface Policy {
   readonly ext: readonly Ext[]
 }
 
-/** A value outside its list: a node holds, it does not guess. */
+/** The error for unknown enum values. Nodes hold such a release rather than guess. */
 const INVALID = 'POLICY_INVALID'
 const flag: Codec<boolean> = oneOf<boolean>([false, true], INVALID)
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: INVALID })
@@ -291,7 +293,7 @@ const health: Codec<Policy['health']> = struct({
   boots: u8
 })
 
-/** The policy's place in a release body. */
+/** The codec embedded in a release body. */
 export const policy: Codec<Policy> = struct({
   how: remembered(how),
   plan: remembered(plan),

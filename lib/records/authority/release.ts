@@ -1,3 +1,4 @@
+/** The binary format of a release statement. */
 import type { Bytes } from '../../base/bytes.ts'
 import { releaseBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec, type Fail } from '../codec/codec.ts'
@@ -27,7 +28,7 @@ export interface Artifact {
   readonly patch: CoreRef | null
 }
 
-/** A source release: git bundle and recipe, which give the signed tree or nothing. */
+/** A git bundle and build recipe. A build is accepted only if it reproduces the signed tree. */
 export interface Source {
   readonly core: CoreRef
   readonly bundleHash: Bytes
@@ -52,7 +53,7 @@ export interface Release {
   readonly drawers: readonly Bytes[]
   /** Present iff a drawer is named. */
   readonly drawNumber: number | null
-  /** Ascending by their bytes; writing sorts them. An attestation names one by its place. */
+  /** Sorted by their encoding when written. Attestations refer to an artifact by index. */
   readonly artifacts: readonly Artifact[]
   readonly source: Source | null
   readonly policy: Policy
@@ -85,7 +86,7 @@ const release: Codec<Release> = refine(
     head,
     channel: name,
     epoch: within(uint, { min: 1 }),
-    // Fixed width: a seq above 2^32 − 1 has no bytes at all (S24).
+    // Fixed width, so a seq above 2^32 − 1 cannot be encoded (S24).
     seq: within(u32, { min: 1 }),
     label: text(64),
     notes: note(1_024),
@@ -114,13 +115,13 @@ function checkRelease(value: Release, fail: Fail): void {
     fail('NOT_CANONICAL', 'neither an artifact nor a source')
   }
   if (value.artifacts.length < 2) return
-  const places = new Set(value.artifacts.map((one) => `${one.component}\n${one.platform}`))
-  if (places.size < value.artifacts.length) {
+  const targets = new Set(value.artifacts.map((item) => `${item.component}\n${item.platform}`))
+  if (targets.size < value.artifacts.length) {
     fail('NOT_CANONICAL', 'two artifacts for one component and platform')
   }
 }
 
-/** A source alone, as it travels from `pack` to `propose`. */
+/** Encodes a standalone source, as passed from `pack` to `propose`. */
 export function encodeSource(value: Source): Bytes {
   return encodeWhole(source, value, 'source')
 }

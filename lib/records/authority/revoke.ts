@@ -5,7 +5,7 @@ import { ext, list, type Ext } from '../codec/lists.ts'
 import { key, u16 } from '../codec/values.ts'
 import { head, type Head } from './head.ts'
 
-/** Ends an invite, or some of its slots; signed by one enrol key. */
+/** Revokes an invite or some of its slots. Signed by one enrol key. */
 export interface Revoke {
   readonly head: Head
   readonly invite: Bytes

@@ -1,8 +1,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 
 /**
- * Role numbers as they lie in a trust document. Unknown numbers ≥ 128 are ignored, below are
- * critical.
+ * The role numbers of a trust document. Unknown roles are critical below 128, otherwise ignored.
  */
 export const ROLE = {
   root: 1,

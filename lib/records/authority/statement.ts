@@ -1,3 +1,4 @@
+/** The envelope of an authority statement: network, type, body and signatures. */
 import { copy, type Bytes } from '../../base/bytes.ts'
 import {
   authorityBytesMax,
@@ -25,7 +26,7 @@ const STATEMENT_TAG = 'upswell/statement/1'
 /** Wire numbers of authority statements. 128 to 255 must be ignored when unknown. */
 export const STATEMENT = { trust: 1, release: 2, control: 3, era: 4, revoke: 5 } as const
 
-/** A signature entry as it lies in a carrier: foreign until looked at. */
+/** A raw, unverified signature entry. */
 export interface Entry {
   readonly alg: number
   readonly bytes: Bytes
@@ -39,8 +40,8 @@ export interface Signature {
 }
 
 /**
- * An authority statement as a carrier brings it. `canonical` is C, the bytes that are signed and
- * hashed; the entries are not covered by the id.
+ * `canonical` holds the bytes that are signed and hashed. The statement id does not cover the
+ * signature entries.
  */
 export interface Statement {
   readonly network: Bytes
@@ -56,16 +57,16 @@ export type Body =
   | { readonly tag: 'control'; readonly control: Control }
   | { readonly tag: 'era'; readonly era: Era }
   | { readonly tag: 'revoke'; readonly revoke: Revoke }
-  /** Type ≥ 128: kept, spread, ignored. */
+  /** Type ≥ 128: stored and relayed, but otherwise ignored. */
   | { readonly tag: 'unknown'; readonly type: number }
 
-/** What an author puts together; the canonical bytes follow from it. */
+/** The fields from which a statement is encoded. */
 export type StatementParts = Pick<Statement, 'network' | 'type' | 'body' | 'entries'>
 
 export const entry: Codec<Entry> = struct({ alg: u8, bytes: blob(entryBytesMax) })
 
-/** Bytes with their length, as a view: a statement is one copy, and its parts lie in it. */
-function viewOf(reader: Reader, bytesMax: number): Bytes {
+/** Reads length-prefixed bytes as a view. All parts of a statement share one copy of its bytes. */
+function readView(reader: Reader, bytesMax: number): Bytes {
   const size = reader.uint()
   if (size > bytesMax) reader.fail('OVER_LIMIT', `at most ${bytesMax} bytes, have ${size}`)
   return reader.view(size)
@@ -76,21 +77,21 @@ const entryView: Codec<Entry> = {
   read(reader) {
     const alg = reader.u8()
     reader.enter('bytes')
-    const bytes = viewOf(reader, entryBytesMax)
+    const bytes = readView(reader, entryBytesMax)
     reader.leave()
     return { alg, bytes }
   }
 }
-// What no trust could ever exceed; the exact bound needs the trust and is judged there (S13).
-const someEntries = inOrder(statementEntriesMax, entryView)
-const manyEntries = inOrder(trustEntriesMax, entryView)
+// Upper bounds for any trust. The exact bound is checked once the trust is known (S13).
+const statementEntries = inOrder(statementEntriesMax, entryView)
+const trustEntries = inOrder(trustEntriesMax, entryView)
 
 const network = fixed(32)
 
 const statement: Codec<Statement> = {
   write(writer, value) {
     writer.raw(value.canonical)
-    const codec = isMany(value.type) ? manyEntries : someEntries
+    const codec = usesTrustLimit(value.type) ? trustEntries : statementEntries
     codec.write(writer, value.entries)
   },
   read(reader) {
@@ -102,28 +103,28 @@ const statement: Codec<Statement> = {
     const type = reader.field('type', () => reader.u8())
     reader.enter('body')
     const bytesMax = canonicalMax(type)
-    const body = viewOf(reader, bytesMax)
+    const body = readView(reader, bytesMax)
     reader.leave()
     const canonical = reader.since(start)
     checkSize(canonical.byteLength, { what: 'statement', bytesMax })
     reader.enter('signatures')
-    const entries = isMany(type) ? manyEntries.read(reader) : someEntries.read(reader)
+    const entries = usesTrustLimit(type) ? trustEntries.read(reader) : statementEntries.read(reader)
     reader.leave()
     return { network: net, type, body, canonical, entries }
   }
 }
 
-function isMany(type: number): boolean {
+function usesTrustLimit(type: number): boolean {
   return type <= 1 || type >= 128
 }
 
-/** Most bytes of C without signatures. */
+/** The maximum size of the canonical bytes, which exclude signatures. */
 function canonicalMax(type: number): number {
   if (type === STATEMENT.trust) return trustBytesMax
   return type === STATEMENT.release ? releaseBytesMax : authorityBytesMax
 }
 
-/** C: domain tag, network, type and body; what is signed and hashed. Throws `OVER_LIMIT`. */
+/** The bytes that are signed and hashed: domain tag, network, type, body. Throws `OVER_LIMIT`. */
 export function encodeCanonical(net: Bytes, type: number, body: Bytes): Bytes {
   const writer = new Writer('statement')
   writer.tag(STATEMENT_TAG)
@@ -135,7 +136,7 @@ export function encodeCanonical(net: Bytes, type: number, body: Bytes): Bytes {
   return canonical
 }
 
-/** A statement as carriers bring it, entries in the order given. Throws `OVER_LIMIT`. */
+/** Encodes a statement with its entries in the given order. Throws `OVER_LIMIT`. */
 export function encodeStatement(parts: StatementParts): Bytes {
   const canonical = encodeCanonical(parts.network, parts.type, parts.body)
   const bytes = encodeWhole(statement, { ...parts, canonical }, 'statement')
@@ -144,11 +145,11 @@ export function encodeStatement(parts: StatementParts): Bytes {
 }
 
 /**
- * The envelope alone, of any type; `decodeBody` reads what is in it. Throws `OVER_LIMIT` (S13) and
- * `NOT_CANONICAL` (S9). Entries are foreign: any order, repeats and unknown algorithms are taken.
+ * Decodes the envelope of any type; use `decodeBody` for the content. Entries may be unordered,
+ * repeated or of unknown algorithms. Throws `OVER_LIMIT` (S13) or `NOT_CANONICAL` (S9).
  */
 export function decodeStatement(bytes: Bytes): Statement {
-  const whole = { what: 'statement', bytesMax: statementBytesMax }
-  checkSize(bytes.byteLength, whole)
-  return readWhole(statement, copy(bytes), whole)
+  const options = { what: 'statement', bytesMax: statementBytesMax }
+  checkSize(bytes.byteLength, options)
+  return readWhole(statement, copy(bytes), options)
 }

@@ -1,3 +1,4 @@
+/** The policy extension that divides a fleet into strata by label selectors. */
 import type { Bytes } from '../../base/bytes.ts'
 import { encodeWhole, refine, type Codec } from '../codec/codec.ts'
 import { list, type Ext } from '../codec/lists.ts'
@@ -5,28 +6,28 @@ import { text } from '../codec/values.ts'
 import { readTerm, type Term } from './assent.ts'
 import { policyTags } from './body.ts'
 
-/** So many tests of labels divide a fleet; with the platforms there are sixteen strata at most. */
+/** The maximum number of selectors. Combined with platforms, there are at most 16 strata. */
 export const strataMax = 7
-/** Bytes of one test; all of them fit into one extension. */
+/** The maximum size of a selector, chosen so that all fit into one extension. */
 export const stratumBytesMax = 128
 
 const strata: Codec<readonly string[]> = refine(
   list(strataMax, text(stratumBytesMax)),
-  (tests, fail) => {
-    const isPlain = tests.length > 0 && !tests.includes('') && new Set(tests).size === tests.length
-    if (!isPlain) fail('NOT_CANONICAL', 'strata are one or more different tests')
+  (selectors, fail) => {
+    const isValid = selectors.length > 0 && !selectors.includes('') && new Set(selectors).size === selectors.length
+    if (!isValid) fail('NOT_CANONICAL', 'strata are one or more different tests')
   }
 )
 
-/** Tests of labels by which a policy divides the fleet; a node belongs to the first it passes. */
+/** The policy's stratum selectors. A node belongs to the first one it matches. */
 export function strataOf(ext: readonly Ext[]): Term<readonly string[]> {
   return readTerm(ext, policyTags.strata, strata)
 }
 
-/** The extensions with these strata in place of those they had; an empty list: with none. */
-export function withStrata(ext: readonly Ext[], tests: readonly string[]): readonly Ext[] {
+/** Replaces the strata extension. An empty list removes it. */
+export function withStrata(ext: readonly Ext[], selectors: readonly string[]): readonly Ext[] {
   const others = ext.filter(({ tag }) => tag !== policyTags.strata)
-  if (tests.length === 0) return others
-  const bytes: Bytes = encodeWhole(strata, tests, 'strata')
+  if (selectors.length === 0) return others
+  const bytes: Bytes = encodeWhole(strata, selectors, 'strata')
   return [...others, { tag: policyTags.strata, bytes }].toSorted((a, b) => a.tag - b.tag)
 }

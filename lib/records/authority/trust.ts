@@ -1,3 +1,4 @@
+/** The binary format of a trust document, which lists a network's roles, keys and thresholds. */
 import type { Bytes } from '../../base/bytes.ts'
 import { trustBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, refine, struct, type Codec } from '../codec/codec.ts'
@@ -26,7 +27,7 @@ export interface Trust {
 const draw: Codec<NonNullable<Member['draw']>> = struct({ root: id, first: u32 })
 const label = text(32)
 
-/** A role that is not known has members of key and label alone; what is new goes into `ext`. */
+/** Members of unknown roles have only a key and a label. New data must go into `ext`. */
 function member(role: number): Codec<Member> {
   return {
     write(writer, value) {
@@ -62,7 +63,7 @@ const role: Codec<Role> = {
   read(reader) {
     const number = reader.u8()
     const threshold = reader.uint()
-    // One key twice in a role is a fault of the document, not of its form (S3).
+    // A duplicate key is `BAD_TRUST` rather than an encoding error (S3).
     const members = list(64, member(number), 'BAD_TRUST').read(reader)
     return { role: number, threshold, members }
   }
@@ -92,9 +93,8 @@ export function encodeTrust(value: Trust): Bytes {
 }
 
 /**
- * Throws `BAD_TRUST` for a document that breaks its own rules (S3, S4), `NOT_CANONICAL`,
- * `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value. Whether its keys are points of the curve is
- * for `trust` to judge (S12).
+ * Throws `BAD_TRUST` for an inconsistent document (S3, S4), `NOT_CANONICAL`, `OVER_LIMIT`, or
+ * `UNSUPPORTED` for an unknown value. The trust module checks that keys are curve points (S12).
  */
 export function decodeTrust(body: Bytes): Trust {
   return decodeWhole(trust, body, { what: 'trust', bytesMax: trustBytesMax })

@@ -1,38 +1,36 @@
+/** Combinators for canonical binary formats, in which each value has exactly one encoding. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { Reader } from './reader.ts'
 import { Writer } from './writer.ts'
 
-/** One layout, both ways: what `read` accepts is exactly what `write` can produce. */
+/** `read` accepts exactly the bytes that `write` can produce. */
 export interface Codec<T> {
   write(writer: Writer, value: T): void
   read(reader: Reader): T
 }
 
-/** Refuses a value, while reading as while writing. */
+/** Rejects a value during reading or writing. */
 export type Fail = (code: Code, reason: string) => never
 
-/** The bytes of `value`; `what` names the record in errors. Refuses as the reader would. */
+/** Encodes `value` with the same validation as decoding. `what` names the record in errors. */
 export function encodeWhole<T>(codec: Codec<T>, value: T, what: string): Bytes {
   const writer = new Writer(what)
   codec.write(writer, value)
   return writer.finish()
 }
 
-/**
- * Whether `bytes` are what would be written again for what they hold. One writer serves all: nobody
- * reads a record while another is compared.
- */
-function isWrittenAs<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
-  again.cut(0)
-  codec.write(again, value)
-  return equal(again.since(0), bytes)
+/** Whether `value` re-encodes to `bytes`. Calls never nest, so they share one writer. */
+function encodesTo<T>(codec: Codec<T>, value: T, bytes: Bytes): boolean {
+  scratchWriter.cut(0)
+  codec.write(scratchWriter, value)
+  return equal(scratchWriter.since(0), bytes)
 }
 
-const again = new Writer('record', 4_096)
+const scratchWriter = new Writer('record', 4_096)
 
-interface Whole {
+interface DecodeOptions {
   /** Names the record in errors. */
   readonly what: string
   /** Checked before anything is read (`OVER_LIMIT`). */
@@ -40,25 +38,25 @@ interface Whole {
 }
 
 /**
- * The value that `bytes` hold, all of them. Throws `OVER_LIMIT` above `bytesMax`, `NOT_CANONICAL`
- * for anything that would not be written this way again (S9), and what the fields throw.
+ * Decodes all of `bytes`. Throws `OVER_LIMIT` above `bytesMax`, `NOT_CANONICAL` if the value would
+ * encode differently (S9), or a field's error.
  */
-export function decodeWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: Whole): T {
+export function decodeWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: DecodeOptions): T {
   checkSize(bytes.byteLength, { what, bytesMax })
   const reader = new Reader(bytes, what)
   const value = codec.read(reader)
   reader.end()
-  if (!isWrittenAs(codec, value, bytes)) {
+  if (!encodesTo(codec, value, bytes)) {
     reader.fail('NOT_CANONICAL', 'not the one encoding of its content')
   }
   return value
 }
 
 /**
- * As `decodeWhole`, of a form that can be read in one way only: raw bytes and integers, which the
- * reader itself takes in their shortest form alone.
+ * Like `decodeWhole` without the re-encoding check. Use it only for formats of raw bytes and
+ * integers, whose canonical form the reader already enforces.
  */
-export function readWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: Whole): T {
+export function readWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: DecodeOptions): T {
   checkSize(bytes.byteLength, { what, bytesMax })
   const reader = new Reader(bytes, what)
   const value = codec.read(reader)
@@ -67,14 +65,14 @@ export function readWhole<T>(codec: Codec<T>, bytes: Bytes, { what, bytesMax }: 
 }
 
 /** Throws `OVER_LIMIT` if `size` bytes are more than `bytesMax`. */
-export function checkSize(size: number, { what, bytesMax }: Whole): void {
+export function checkSize(size: number, { what, bytesMax }: DecodeOptions): void {
   if (size <= bytesMax) return
   throw new OtaError('OVER_LIMIT', `${what}: at most ${bytesMax} bytes, have ${size}`, {
     facts: { record: what, bytes: size, bytesMax }
   })
 }
 
-/** The fields in the order written; that order is the order of the bytes. */
+/** A codec for an object. Fields are encoded in declaration order. */
 export function struct<T extends object>(fields: {
   readonly [K in keyof T]-?: Codec<T[K]>
 }): Codec<T> {
@@ -97,10 +95,9 @@ export function struct<T extends object>(fields: {
 }
 
 /**
- * `codec` that knows again what it read last: a network's policies hardly differ from release to
- * release. What is read ends where its own bytes end, so bytes that begin with those read before
- * hold the same value; only what is the one encoding of its content is remembered (S9). Its values
- * are shared, as all that is read is never changed.
+ * Caches the last value read, since policies rarely change between releases. Encodings are
+ * self-delimiting, so input that starts with the cached bytes has the same value. Only canonical
+ * encodings are cached (S9). Values are shared and must not be mutated.
  */
 export function remembered<T extends object>(codec: Codec<T>): Codec<T> {
   let last: { readonly bytes: Bytes; readonly value: T } | null = null
@@ -120,7 +117,7 @@ export function remembered<T extends object>(codec: Codec<T>): Codec<T> {
   }
 }
 
-/** `codec` with a further rule, judged on both ways. */
+/** Adds a check that runs on both reading and writing. */
 export function refine<T>(codec: Codec<T>, check: (value: T, fail: Fail) => void): Codec<T> {
   return {
     write(writer, value) {
@@ -135,7 +132,7 @@ export function refine<T>(codec: Codec<T>, check: (value: T, fail: Fail) => void
   }
 }
 
-/** `codec` behind an ASCII domain tag. */
+/** Prefixes the encoding with an ASCII domain tag. */
 export function tagged<T>(tag: string, codec: Codec<T>): Codec<T> {
   return {
     write(writer, value) {

@@ -1,3 +1,4 @@
+/** Codecs for optional values, lists and extension fields. */
 import { compare, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { type Codec, encodeWhole } from './codec.ts'
@@ -5,7 +6,7 @@ import type { Reader } from './reader.ts'
 import { blob, u8 } from './values.ts'
 import type { Writer } from './writer.ts'
 
-/** Nothing, or one `codec`. */
+/** A nullable value, prefixed with a presence byte. */
 export function opt<T>(codec: Codec<T>): Codec<T | null> {
   return {
     write(writer, value) {
@@ -21,8 +22,7 @@ export function opt<T>(codec: Codec<T>): Codec<T | null> {
 }
 
 /**
- * 0 to `max` entries, strictly ascending by their bytes. Writing sorts; an entry that is there
- * twice is refused either way, with `repeated` if given.
+ * A set of up to `max` entries, sorted by their encoding. Duplicates fail with the code `repeated`.
  */
 export function list<T>(
   max: number,
@@ -145,21 +145,21 @@ export function isCritical(extensionFields: readonly Ext[]): boolean {
   return extensionFields.some(({ tag }) => tag < 128)
 }
 
-function checkTags(side: Reader | Writer, values: readonly Ext[]): void {
+function checkTags(stream: Reader | Writer, values: readonly Ext[]): void {
   if (values.length < 2) return
   const tags = new Set(values.map(({ tag }) => tag))
-  if (tags.size < values.length) side.fail('NOT_CANONICAL', 'extension tag twice')
+  if (tags.size < values.length) stream.fail('NOT_CANONICAL', 'extension tag twice')
 }
 
-/** A count of 0 to `max`, judged before anything is allocated (`OVER_LIMIT`). */
+/** Reads a count and checks it against `max` before anything is allocated. */
 function readCount(reader: Reader, max: number): number {
   const count = reader.uint()
   checkCount(reader, count, max)
   return count
 }
 
-function checkCount(side: Reader | Writer, count: number, max: number): void {
-  if (count > max) side.fail('OVER_LIMIT', `at most ${max} entries, have ${count}`)
+function checkCount(stream: Reader | Writer, count: number, max: number): void {
+  if (count > max) stream.fail('OVER_LIMIT', `at most ${max} entries, have ${count}`)
 }
 
 function readEach(reader: Reader, count: number, read: () => unknown): void {

@@ -1,3 +1,4 @@
+/** Codecs for numbers, byte strings, text and enums. */
 import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import { PPM } from '../../base/units.ts'
@@ -20,7 +21,7 @@ export const ppm = within(uint, { min: 0, max: PPM })
 interface Range {
   readonly min: number
   readonly max?: number
-  /** What a number outside is refused with; `NOT_CANONICAL` unless given. */
+  /** The error code for out-of-range values. Defaults to `NOT_CANONICAL`. */
   readonly code?: Code
 }
 
@@ -46,12 +47,12 @@ export function fixed(size: number): Codec<Bytes> {
   }
 }
 
-/** An Ed25519 key; whether it is a point of the curve is for `trust` to judge. */
+/** An Ed25519 public key. The trust module checks that it is a valid curve point. */
 export const key = fixed(32)
 /** A BLAKE2b-256 hash. */
 export const id = fixed(32)
 
-/** Bytes with their length before them, at most `max` (`OVER_LIMIT`, before allocation). */
+/** Length-prefixed bytes. Throws `OVER_LIMIT` above `max`, before allocating. */
 export function blob(max: number): Codec<Bytes> {
   return {
     write(writer, bytes) {
@@ -67,15 +68,15 @@ export function blob(max: number): Codec<Bytes> {
   }
 }
 
-function tooLong(side: Reader | Writer, size: number, max: number): never {
-  return side.fail('OVER_LIMIT', `at most ${max} bytes, have ${size}`)
+function tooLong(stream: Reader | Writer, size: number, max: number): never {
+  return stream.fail('OVER_LIMIT', `at most ${max} bytes, have ${size}`)
 }
 
-const notName = 'need a-z, 0-9, "." and "-", beginning with a letter or digit'
+const invalidName = 'need a-z, 0-9, "." and "-", beginning with a letter or digit'
 
 /** 1 to 32 bytes of `[a-z0-9][a-z0-9.-]*`. */
 export const name: Codec<string> = refine(utf8(32), (value, fail) => {
-  if (!/^[a-z0-9][a-z0-9.-]*$/.test(value)) fail('NOT_CANONICAL', notName)
+  if (!/^[a-z0-9][a-z0-9.-]*$/.test(value)) fail('NOT_CANONICAL', invalidName)
 })
 
 const control = /\p{Cc}/u
@@ -93,20 +94,20 @@ export function note(max: number): Codec<string> {
 
 function plainText(max: number, forbidden: RegExp): Codec<string> {
   return refine(utf8(max), (value, fail) => {
-    // Most texts are plain: no normal form, nothing to hide
-    if (isPlain(value)) return
-    // An escape sequence in a label could rewrite what a signer sees (S27: show what was signed).
+    // Fast path: printable ASCII is always normalized and has no control characters.
+    if (isPrintableAscii(value)) return
+    // An escape sequence in a label could alter what a signer sees in the terminal (S27).
     if (forbidden.test(value)) fail('NOT_CANONICAL', 'control character in text')
     if (value.normalize('NFC') !== value) fail('NOT_CANONICAL', 'text is not in NFC')
   })
 }
 
-/** Strict both ways: bad sequences and lone surrogates would come back as U+FFFD. */
+/** Rejects invalid sequences and lone surrogates, which would otherwise become U+FFFD. */
 function utf8(max: number): Codec<string> {
   const bytes = blob(max)
   return {
     write(writer, value) {
-      if (isPlain(value)) {
+      if (isPrintableAscii(value)) {
         if (value.length > max) tooLong(writer, value.length, max)
         writer.uint(value.length)
         return writer.tag(value)
@@ -119,7 +120,7 @@ function utf8(max: number): Codec<string> {
       const size = reader.uint()
       if (size > max) tooLong(reader, size, max)
       const raw = reader.view(size)
-      if (isAscii(raw)) return asciiOf(raw)
+      if (isAscii(raw)) return decodeAscii(raw)
       const value = toText(raw)
       if (!equal(fromText(value), raw)) reader.fail('NOT_CANONICAL', 'text is not UTF-8')
       return value
@@ -127,30 +128,29 @@ function utf8(max: number): Codec<string> {
   }
 }
 
-/** Printing ASCII and nothing else: most texts, and without a second form. */
-function isPlain(value: string): boolean {
-  for (let at = 0; at < value.length; at++) {
-    const code = value.charCodeAt(at)
+function isPrintableAscii(value: string): boolean {
+  for (let index = 0; index < value.length; index++) {
+    const code = value.charCodeAt(index)
     if (code < 0x20 || code > 0x7e) return false
   }
   return true
 }
 
-function asciiOf(bytes: Bytes): string {
+function decodeAscii(bytes: Bytes): string {
   let value = ''
   const { length } = bytes
-  for (let at = 0; at < length; at++) value += String.fromCharCode(bytes[at] ?? 0)
+  for (let index = 0; index < length; index++) value += String.fromCharCode(bytes[index] ?? 0)
   return value
 }
 
-/** Bytes that mean themselves in UTF-8; nothing else needs the way back. */
+/** ASCII is valid UTF-8, so it needs no round-trip check. */
 function isAscii(bytes: Bytes): boolean {
   const { length } = bytes
-  for (let at = 0; at < length; at++) if ((bytes[at] ?? 0) > 0x7f) return false
+  for (let index = 0; index < length; index++) if ((bytes[index] ?? 0) > 0x7f) return false
   return true
 }
 
-/** One byte, `first` + its place in `values`; another is refused (`UNSUPPORTED` unless given). */
+/** An enum, encoded as one byte: `first` plus the index. Other values fail with `code`. */
 export function oneOf<const T extends string | boolean>(
   values: readonly T[],
   code: Code = 'UNSUPPORTED',

@@ -9,18 +9,17 @@ const uintMax = Number.MAX_SAFE_INTEGER
 type State = ReturnType<typeof c.state>
 
 /**
- * Writes the primitive forms of a record into a buffer that grows. A value that has no canonical
- * form (a fraction, a negative length) is refused here with `NOT_CANONICAL`, so that nothing is
- * signed that nobody could read.
+ * Writes primitives to a growing buffer. A value without a canonical form, such as a fraction,
+ * throws `NOT_CANONICAL`, so that an unreadable record is never signed.
  */
 export class Writer {
   readonly what: string
   readonly #state: State
 
-  /** `fail`, as rules are handed it. */
+  /** `fail` bound to this writer, for passing to validators. */
   readonly refuse = (code: Code, reason: string): never => this.fail(code, reason)
 
-  /** `what` names the record in errors; `size` bytes are expected. */
+  /** `what` names the record in errors; `size` is the initial capacity. */
   constructor(what: string, size = 256) {
     this.what = what
     this.#state = c.state(0, size, new Uint8Array(size))
@@ -31,85 +30,85 @@ export class Writer {
     return this.#state.start
   }
 
-  /** What was written from `start` (an earlier `size`) to here; a view, not a copy. */
+  /** A view of the bytes written since the offset `start`. */
   since(start: number): Bytes {
     return (this.#state.buffer ?? alloc(0)).subarray(start, this.#state.start)
   }
 
-  /** Takes back what was written from `start` on. */
+  /** Discards everything from the offset `start` on. */
   cut(start: number): void {
     this.#state.start = start
   }
 
   /** 1, 3, 5 or 9 bytes, the shortest that fits; 0 to 2^53 − 1. */
   uint(value: number): void {
-    this.#integer(value, 0, uintMax)
+    this.#checkInteger(value, 0, uintMax)
     if (value <= 0xfc) this.#byte(value)
-    else c.uint.encode(this.#room(9), value)
+    else c.uint.encode(this.#reserve(9), value)
   }
 
   u8(value: number): void {
-    this.#integer(value, 0, 0xff)
+    this.#checkInteger(value, 0, 0xff)
     this.#byte(value)
   }
 
   u16(value: number): void {
-    this.#integer(value, 0, 0xffff)
-    c.uint16.encode(this.#room(2), value)
+    this.#checkInteger(value, 0, 0xffff)
+    c.uint16.encode(this.#reserve(2), value)
   }
 
   u32(value: number): void {
-    this.#integer(value, 0, 0xffffffff)
-    c.uint32.encode(this.#room(4), value)
+    this.#checkInteger(value, 0, 0xffffffff)
+    c.uint32.encode(this.#reserve(4), value)
   }
 
   /** Two's complement. */
   i8(value: number): void {
-    this.#integer(value, -0x80, 0x7f)
+    this.#checkInteger(value, -0x80, 0x7f)
     this.u8(value & 0xff)
   }
 
   /** Two's complement, little-endian. */
   i16(value: number): void {
-    this.#integer(value, -0x8000, 0x7fff)
+    this.#checkInteger(value, -0x8000, 0x7fff)
     this.u16(value & 0xffff)
   }
 
-  /** Bytes as they are, without a length. */
+  /** Writes bytes without a length prefix. */
   raw(bytes: Bytes): void {
-    const state = this.#room(bytes.byteLength)
+    const state = this.#reserve(bytes.byteLength)
     state.buffer?.set(bytes, state.start)
     state.start += bytes.byteLength
   }
 
   /** ASCII without terminator: a domain tag. */
   tag(text: string): void {
-    this.#room(text.length)
-    for (let at = 0; at < text.length; at++) this.#byte(text.charCodeAt(at))
+    this.#reserve(text.length)
+    for (let index = 0; index < text.length; index++) this.#byte(text.charCodeAt(index))
   }
 
-  /** All that was written, as an own array. */
+  /** Returns a copy of the written bytes. */
   finish(): Bytes {
     return copy(this.since(0))
   }
 
-  /** Refuses the value being written. */
+  /** Throws an error that names the record. */
   fail(code: Code, reason: string): never {
     throw new OtaError(code, `${this.what}: ${reason}`, { facts: { record: this.what } })
   }
 
   #byte(value: number): void {
-    const state = this.#room(1)
+    const state = this.#reserve(1)
     if (state.buffer !== null) state.buffer[state.start] = value
     state.start++
   }
 
-  #integer(value: number, min: number, max: number): void {
+  #checkInteger(value: number, min: number, max: number): void {
     if (Number.isInteger(value) && value >= min && value <= max) return
     this.fail('NOT_CANONICAL', `need an integer from ${min} to ${max}, have ${value}`)
   }
 
-  #room(size: number): State {
+  #reserve(size: number): State {
     const state = this.#state
     if (state.start + size > state.end) {
       const larger = new Uint8Array(Math.max(state.end * 2, state.start + size))

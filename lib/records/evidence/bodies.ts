@@ -1,3 +1,4 @@
+/** The binary format of each type of evidence body. */
 import { unreachable } from '../../base/assert.ts'
 import type { Bytes } from '../../base/bytes.ts'
 import { evidenceBodyBytesMax } from '../../base/limits.ts'
@@ -32,7 +33,9 @@ import type {
   Vote
 } from './evidence.ts'
 
-/** Evidence has no extension: a new field is a new type, so an unlisted value is `UNSUPPORTED`. */
+/**
+ * Evidence has no extensions (a new field needs a new type), so unknown values are `UNSUPPORTED`.
+ */
 const upTo = (max: number): Codec<number> => within(u8, { min: 0, max, code: 'UNSUPPORTED' })
 
 const enrolFields = {
@@ -44,7 +47,7 @@ const enrol: Codec<Enrol> = struct(enrolFields)
 
 const metric: Codec<Metric> = struct({ checkpoint: u8, metric: u8, bucket: i16 })
 
-/** One byte of count, at most five; the order is the author's. */
+/** A count byte and up to five metrics, in the given order. */
 const metrics: Codec<readonly Metric[]> = {
   write(writer, values) {
     checkMetrics(values.length, (code, reason) => writer.fail(code, reason))
@@ -148,26 +151,26 @@ export function encodeEvidenceBody(body: EvidenceBody): Bytes {
 
 /** Throws `NOT_CANONICAL`, `OVER_LIMIT`, or `UNSUPPORTED` for an unlisted value (S9). */
 export function decodeEvidenceBody(name: EvidenceName, bytes: Bytes): EvidenceBody {
-  const whole = { what: name, bytesMax: evidenceBodyBytesMax }
+  const options = { what: name, bytesMax: evidenceBodyBytesMax }
   switch (name) {
     case 'enrol':
-      return { tag: name, enrol: decodeWhole(enrol, bytes, whole) }
+      return { tag: name, enrol: decodeWhole(enrol, bytes, options) }
     case 'outcome':
-      return { tag: name, outcome: decodeWhole(outcome, bytes, whole) }
+      return { tag: name, outcome: decodeWhole(outcome, bytes, options) }
     case 'census':
-      return { tag: name, census: decodeWhole(census, bytes, whole) }
+      return { tag: name, census: decodeWhole(census, bytes, options) }
     case 'verdict':
-      return { tag: name, verdict: decodeWhole(verdict, bytes, whole) }
+      return { tag: name, verdict: decodeWhole(verdict, bytes, options) }
     case 'attest':
-      return { tag: name, attest: decodeWhole(attest, bytes, whole) }
+      return { tag: name, attest: decodeWhole(attest, bytes, options) }
     case 'vote':
-      return { tag: name, vote: decodeWhole(vote, bytes, whole) }
+      return { tag: name, vote: decodeWhole(vote, bytes, options) }
     case 'brake':
-      return { tag: name, brake: decodeWhole(brake, bytes, whole) }
+      return { tag: name, brake: decodeWhole(brake, bytes, options) }
     case 'beacon':
-      return { tag: name, beacon: decodeWhole(beacon, bytes, whole) }
+      return { tag: name, beacon: decodeWhole(beacon, bytes, options) }
     case 'endorse':
-      return { tag: name, endorse: decodeWhole(endorse, bytes, whole) }
+      return { tag: name, endorse: decodeWhole(endorse, bytes, options) }
     default:
       return unreachable(name)
   }

@@ -1,3 +1,4 @@
+/** The envelope of evidence: its canonical (signed) form and its two wire forms. */
 import { concat, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { evidenceBodyBytesMax, evidenceBytesMax } from '../../base/limits.ts'
@@ -18,10 +19,9 @@ const VERSION_REF = 0x81
 const NETWORK_REF_BYTES = 8
 const SIGNER_REF_BYTES = 8
 const SIGNATURE_BYTES = 64
-/** Domain tag, network, type and signer: what stands before the subject in C. */
+/** Size of the domain tag, network, type and signer at the start of the canonical form. */
 const HEAD_BYTES = 18 + 32 + 1 + 32
 
-/** Evidence that nobody has signed yet. */
 export type UnsignedEvidence = Omit<Evidence, 'signature' | 'wire'>
 
 const names = new Map<number, EvidenceName>(
@@ -29,7 +29,7 @@ const names = new Map<number, EvidenceName>(
   Object.entries(EVIDENCE).map(([name, type]) => [type, name as EvidenceName])
 )
 
-/** What C and the wire form have in common, in this order. */
+/** The fields shared by the canonical and wire forms. */
 const tail: Codec<Omit<EvidenceDraft, 'body'> & { readonly tsS: number; readonly body: Bytes }> =
   struct({
     subject: fixed(16),
@@ -42,8 +42,8 @@ const tail: Codec<Omit<EvidenceDraft, 'body'> & { readonly tsS: number; readonly
   })
 
 /**
- * The canonical bytes of what `signer` says at `tsS` (unix seconds). Throws `NOT_CANONICAL` or
- * `OVER_LIMIT` for a draft without a canonical form.
+ * Builds the canonical bytes for `signer` at `tsS` (unix seconds). Throws `NOT_CANONICAL` or
+ * `OVER_LIMIT` for an invalid draft.
  */
 export function encodeEvidence(
   network: Bytes,
@@ -58,29 +58,28 @@ export function encodeEvidence(
   return { ...draft, network, signer, tsS, canonical: writer.finish() }
 }
 
-/** Puts the signature over `canonical` to it; the wire form has the whole key. */
+/** Attaches the signature and builds the wire form with the full key. */
 export function sealEvidence(unsigned: UnsignedEvidence, signature: Bytes): Evidence {
   const { network, signer, body, canonical } = unsigned
   const head = Uint8Array.of(VERSION_KEY, EVIDENCE[body.tag])
-  const after = canonical.subarray(HEAD_BYTES)
+  const tailBytes = canonical.subarray(HEAD_BYTES)
   const net = network.subarray(0, NETWORK_REF_BYTES)
-  return { ...unsigned, signature, wire: concat([head, net, signer, after, signature]) }
+  return { ...unsigned, signature, wire: concat([head, net, signer, tailBytes, signature]) }
 }
 
-/** The short wire form, for links that know the certificate; `ref` is the first 8 of its id. */
+/** The short wire form, for peers that have the certificate. `ref` is its 8-byte id prefix. */
 export function shortenEvidence(
   { body, network, canonical, signature }: Evidence,
   ref: Bytes
 ): Bytes {
   const head = Uint8Array.of(VERSION_REF, EVIDENCE[body.tag])
-  const after = canonical.subarray(HEAD_BYTES)
-  return concat([head, network.subarray(0, NETWORK_REF_BYTES), ref, after, signature])
+  const tailBytes = canonical.subarray(HEAD_BYTES)
+  return concat([head, network.subarray(0, NETWORK_REF_BYTES), ref, tailBytes, signature])
 }
 
 /**
- * Reads the wire form with the whole key (version 1). Throws `OVER_LIMIT`, `UNSUPPORTED` (version,
- * type or value not listed), `WRONG_NETWORK` (S8), `NOT_CANONICAL` (S9). The signature is for
- * `trust` to verify.
+ * Decodes the wire form with the full key, without verifying the signature. Throws `OVER_LIMIT`,
+ * `UNSUPPORTED`, `WRONG_NETWORK` (S8) or `NOT_CANONICAL` (S9).
  */
 export function decodeEvidence(wire: Bytes, network: Bytes): Evidence {
   const evidence = decodeEvidenceBy(wire, network, noSigner)
@@ -90,16 +89,16 @@ export function decodeEvidence(wire: Bytes, network: Bytes): Evidence {
 
 const noSigner = (): null => null
 
-/** The key that evidence in its wire form names; nothing else of it is read or checked. */
+/** Extracts the signer's key from the wire form without any validation. */
 export function signerIn(wire: Bytes): Bytes {
   const start = 2 + NETWORK_REF_BYTES
   return wire.subarray(start, start + 32)
 }
 
 /**
- * Reads both wire forms; `signerOf` gives the key that the certificate with this 8-byte reference
- * certifies. Null if it gives null: not ours to read yet, ask for the certificate. Throws as
- * `decodeEvidence`; `wire` of the result is the form with the whole key.
+ * Decodes either wire form. `signerOf` resolves an 8-byte certificate reference to a key. If it
+ * cannot, the result is null and the caller should request the certificate. The result's `wire`
+ * always has the full key. Throws like `decodeEvidence`.
  */
 export function decodeEvidenceBy(
   wire: Bytes,

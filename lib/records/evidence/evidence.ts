@@ -1,3 +1,4 @@
+/** Types of evidence: records signed by a single key, such as reports, votes and beacons. */
 import type { Bytes } from '../../base/bytes.ts'
 
 /** Wire numbers of evidence statements. */
@@ -78,11 +79,11 @@ export interface Beacon {
   readonly digest: Bytes
 }
 
-/** One key that no trust lists, and that the policy of the release names. */
+/** An endorsement by the external key named in a release's policy. */
 export interface Endorse {
-  /** The whole id: who signs it elsewhere need not trust sixteen bytes. */
+  /** The full id, so that an external signer need not rely on the 16-byte subject. */
   readonly release: Bytes
-  /** False: taken back. */
+  /** False if the endorsement is withdrawn. */
   readonly given: boolean
 }
 
@@ -97,7 +98,7 @@ export type EvidenceBody =
   | { readonly tag: 'beacon'; readonly beacon: Beacon }
   | { readonly tag: 'endorse'; readonly endorse: Endorse }
 
-/** What a node says, before it is signed. `tsS` and `ttlS` are unix seconds and seconds. */
+/** Evidence before it is timestamped and signed. `ttlS` is in seconds. */
 export interface EvidenceDraft {
   /** First 16 bytes of the release id; census: of the anchor; beacon: zeros. */
   readonly subject: Bytes
@@ -113,8 +114,8 @@ export interface Evidence extends EvidenceDraft {
   readonly signer: Bytes
   readonly tsS: number
   readonly signature: Bytes
-  /** C: what is signed and, as BLAKE2b-256, the id. */
+  /** The signed bytes. Their BLAKE2b-256 hash is the id. */
   readonly canonical: Bytes
-  /** As it lies in a PUSH frame. */
+  /** The encoding used in a PUSH frame. */
   readonly wire: Bytes
 }

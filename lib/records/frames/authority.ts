@@ -1,21 +1,22 @@
+/** Gossip frames that synchronise authority statements: HEADS, AUTH_IDS and AUTH_WANT. */
 import type { Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
 import { inOrder } from '../codec/lists.ts'
 import { id, u8, uint } from '../codec/values.ts'
 
-/** Statements named in one AUTH_IDS: a node keeps no more. */
+/** Statements in one AUTH_IDS frame, equal to the size of the authority set. */
 export const authIdsMax = 256
 /** Ids in one AUTH_WANT. */
 export const authWantMax = 16
 
-/** What a node believes, in short. */
+/** A summary of a node's trust state. */
 export interface Heads {
   /** 0: no trust yet. */
   readonly trustVersion: number
   readonly digest: Bytes
 }
 
-/** A statement that a node keeps and would give. */
+/** A statement that a node has and can serve. */
 export interface AuthId {
   /** Number of the statement type. */
   readonly type: number
@@ -24,7 +25,7 @@ export interface AuthId {
   readonly a: number
   /** Release: seq. Else 0. */
   readonly b: number
-  /** Signatures held, so that a rotation's further ones are noticed. */
+  /** The signature count, which reveals signatures added after a key rotation. */
   readonly sigs: number
 }
 
@@ -41,7 +42,7 @@ export function decodeHeads(bytes: Bytes): Heads {
   return decodeWhole(heads, bytes, { what: 'heads', bytesMax: 64 })
 }
 
-/** None: please send yours. */
+/** An empty list requests the peer's list. */
 export function encodeAuthIds(ids: readonly AuthId[]): Bytes {
   return encodeWhole(authIds, ids, 'auth-ids')
 }

@@ -1,3 +1,4 @@
+/** Gossip frames that broadcast evidence: PUSH, IHAVE and IWANT. */
 import type { Bytes } from '../../base/bytes.ts'
 import { evidenceBytesMax, frameBytesMax, frameStatementsMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
@@ -8,7 +9,7 @@ import { setRef, sid, type SetRef } from './set-ref.ts'
 /** Short ids in one IHAVE or IWANT. */
 export const haveMax = 256
 
-/** "I have these members of that set." */
+/** Announces members of an evidence set by short id. */
 export interface Have {
   readonly set: SetRef
   readonly sids: readonly Bytes[]
@@ -18,12 +19,12 @@ const push = inOrder(frameStatementsMax, blob(evidenceBytesMax))
 const want = inOrder(haveMax, sid)
 const have = struct<Have>({ set: setRef, sids: want })
 
-/** Evidence and membership pairs as they lie on the wire, at most 64 of at most 1,024 bytes. */
+/** Encodes up to 64 evidence or membership records of up to 1,024 bytes each. */
 export function encodePush(items: readonly Bytes[]): Bytes {
   return encodeWhole(push, items, 'push')
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`; the items themselves stay foreign. */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. Does not validate the items. */
 export function decodePush(bytes: Bytes): readonly Bytes[] {
   return decodeWhole(push, bytes, { what: 'push', bytesMax: frameBytesMax })
 }

@@ -1,3 +1,4 @@
+/** The HELLO frame, which opens a gossip channel. */
 import { concat, type Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole, struct, type Codec } from '../codec/codec.ts'
 import { id, name, u32, u8, uint } from '../codec/values.ts'
@@ -5,10 +6,10 @@ import { id, name, u32, u8, uint } from '../codec/values.ts'
 /** Bits of `roles` in HELLO. */
 export const HELLO_ROLE = { servesBytes: 1, catchingUp: 2, certified: 4, keepsKey: 8 } as const
 
-/** Bits of `features` in HELLO: what is understood beside the frames of a version. */
+/** Bits of `features` in HELLO: optional capabilities beyond the protocol version. */
 export const HELLO_FEATURE = { data: 1 } as const
 
-/** What a node runs: its channel and the order of the release. */
+/** The channel and order of the release that a node runs. */
 export interface Running {
   readonly channel: string
   readonly epoch: number
@@ -20,7 +21,7 @@ export interface Hello {
   /** Lowest and highest version of this channel that the sender speaks. */
   readonly low: number
   readonly high: number
-  /** Sum of `HELLO_FEATURE` bits; unknown ones say nothing. */
+  /** `HELLO_FEATURE` bits. Unknown ones are ignored. */
   readonly features: number
   /** Sum of `HELLO_ROLE` bits. */
   readonly roles: number
@@ -36,7 +37,7 @@ export interface Hello {
   readonly beaconSeq: number
 }
 
-/** An empty name and two zeros, or what runs. */
+/** Null is encoded as an empty name and two zeros. */
 export const running: Codec<Running | null> = {
   write(writer, value) {
     if (value === null) {
@@ -72,13 +73,13 @@ const hello = struct<Hello>({
   beaconSeq: uint
 })
 
-const whole = { what: 'hello', bytesMax: 256 }
+const options = { what: 'hello', bytesMax: 256 }
 
 export function encodeHello(value: Hello): Bytes {
-  return encodeWhole(hello, value, whole.what)
+  return encodeWhole(hello, value, options.what)
 }
 
-/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. A range with low > high is for the caller to judge. */
+/** Throws `NOT_CANONICAL` or `OVER_LIMIT`. The caller must check that low ≤ high. */
 export function decodeHello(bytes: Bytes): Hello {
-  return decodeWhole(hello, bytes, whole)
+  return decodeWhole(hello, bytes, options)
 }

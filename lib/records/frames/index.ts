@@ -1,9 +1,5 @@
-/**
- * The frames of the gossip channel: what each holds, its numbers and its limits. They know nothing
- * of connections, and what they carry stays foreign until `trust` or `crowd` has judged it.
- */
 
-/** Number of each message: the order in which they are added to the channel; append only. */
+/** Gossip message numbers, in the order they are registered on the channel. Append only. */
 export const FRAME = {
   push: 0,
   have: 1,

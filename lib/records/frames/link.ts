@@ -1,3 +1,4 @@
+/** Gossip frames that manage connections: peer exchange, goodbye, membership proof, data port. */
 import type { Bytes } from '../../base/bytes.ts'
 import { membershipBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
@@ -13,7 +14,7 @@ export const BYE = { full: 0, version: 1, banned: 2, leaving: 3, members: 4 } as
 export interface Bye {
   /** One of `BYE`; a later version may send others. */
   readonly reason: number
-  /** Seconds before the sender wants to be dialled again; 0 never said. */
+  /** Seconds to wait before reconnecting; 0 if unspecified. */
   readonly retryAfterS: number
   /** Versions of the channel that the sender speaks. */
   readonly low: number
@@ -33,7 +34,7 @@ const exchange = inOrder(exchangeMax, key)
 const bye = struct<Bye>({ reason: u8, retryAfterS: uint, low: u8, high: u8 })
 const proof = struct<Proof>({ membership: blob(membershipBytesMax), signature: fixed(64) })
 
-/** Keys of peers to dial; none asks for some. */
+/** Encodes keys of peers to dial. An empty list requests some. */
 export function encodeExchange(keys: readonly Bytes[]): Bytes {
   return encodeWhole(exchange, keys, 'px')
 }
@@ -59,7 +60,7 @@ export function decodeProof(bytes: Bytes): Proof {
   return decodeWhole(proof, bytes, { what: 'cert', bytesMax: 2 * membershipBytesMax })
 }
 
-/** "I take data connections at this TCP port", to whoever said `HELLO_FEATURE.data`. */
+/** Announces the TCP port for data connections to a peer with `HELLO_FEATURE.data`. */
 export function encodeData(port: number): Bytes {
   return encodeWhole(data, port, 'data')
 }

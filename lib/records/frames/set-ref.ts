@@ -29,12 +29,12 @@ export const setRef: Codec<SetRef> = struct<SetRef>({
   c: uint
 })
 
-/** One text per set, for maps. */
+/** A unique string for use as a map key. */
 export function setKey(ref: SetRef): string {
   return `${ref.type}:${toHex(ref.subject)}:${ref.a}:${ref.b}:${ref.c}`
 }
 
-/** The set that `setKey` named. */
+/** The inverse of `setKey`. */
 export function fromSetKey(text: string): SetRef {
   const [type = '0', subject = '', a = '0', b = '0', c = '0'] = text.split(':')
   return { type: +type, subject: fromHex(subject), a: +a, b: +b, c: +c }

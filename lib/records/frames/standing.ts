@@ -1,15 +1,13 @@
+/** Gossip frames about the release a peer runs: RUNS and BEHIND. */
 import type { Bytes } from '../../base/bytes.ts'
 import { decodeWhole, encodeWhole } from '../codec/codec.ts'
 import { id } from '../codec/values.ts'
 import { running, type Running } from './hello.ts'
 
-/**
- * Versions of the gossip channel that this code speaks. 2 adds RUNS and BEHIND. What a version
- * needs to stay, and when one may go, is written in docs/gossip.md.
- */
+/** Supported gossip protocol versions. Version 2 adds RUNS and BEHIND. */
 export const wireVersions = { low: 1, high: 2 } as const
 
-/** "I run this now": what HELLO said is over. Null: nothing. */
+/** Updates the running release announced in HELLO. Null if none is running. */
 export function encodeRuns(value: Running | null): Bytes {
   return encodeWhole(running, value, 'runs')
 }
@@ -19,7 +17,7 @@ export function decodeRuns(bytes: Bytes): Running | null {
   return decodeWhole(running, bytes, { what: 'runs', bytesMax: 64 })
 }
 
-/** "The fleet has completed this release, and you run an older one." */
+/** Tells a peer on an older release that the fleet has completed `release`. */
 export function encodeBehind(release: Bytes): Bytes {
   return encodeWhole(id, release, 'behind')
 }

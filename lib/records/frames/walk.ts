@@ -1,3 +1,4 @@
+/** Gossip frames that reconcile evidence sets: SUM, BUCKETS and IDS. */
 import type { Bytes } from '../../base/bytes.ts'
 import { frameBytesMax } from '../../base/limits.ts'
 import { decodeWhole, encodeWhole, struct } from '../codec/codec.ts'
@@ -9,10 +10,10 @@ import { setRef, sid, type SetRef } from './set-ref.ts'
 export const sumMax = 24
 /** Buckets of a set; a short id lies in bucket `sid[0] >> 2`. */
 export const bucketCount = 64
-/** Short ids in one IDS: a census of 1,000 four times over. */
+/** Short ids in one IDS frame: four times a full census. */
 export const idsMax = 4_096
 
-/** One set in short: equal counts and fingerprints mean equal sets. */
+/** The summary of a set. Equal counts and fingerprints mean equal sets. */
 export interface Sum {
   readonly set: SetRef
   readonly count: number

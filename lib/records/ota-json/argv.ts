@@ -1,3 +1,4 @@
+/** Reads the command lines, paths and environment variables of `ota.json`. */
 import type { Field } from './field.ts'
 import type { Argv } from './types.ts'
 
@@ -5,7 +6,7 @@ const argumentsMax = 64
 const argumentBytesMax = 1_024
 const placeholders = ['tree', 'state', 'config', 'tmp', 'params']
 
-/** Names an app may not be given: they would load code, or pretend to come from the node. */
+/** Variables that could inject code or that the node sets itself. */
 const reserved = [
   'NODE_OPTIONS',
   'PATH',
@@ -23,11 +24,11 @@ export function isReservedEnv(name: string): boolean {
   return reserved.includes(upper) || reservedPrefixes.some((prefix) => upper.startsWith(prefix))
 }
 
-/** Variables an author sets: names that are names, and none that is reserved. */
+/** Reads environment variables, rejecting invalid and reserved names. */
 export function readEnv(field: Field): ReadonlyMap<string, string> {
   const env = new Map<string, string>()
   for (const [name, value] of field.entries(64)) {
-    if (!/^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(name)) value.fail('no name of a variable')
+    if (!/^[A-Za-z_][A-Za-z0-9_]{0,63}$/.test(name)) value.fail('invalid variable name')
     if (isReservedEnv(name)) value.fail('this variable is reserved, a release may not set it')
     env.set(name, value.text(4_096))
   }
@@ -39,27 +40,29 @@ export function portVariable(listen: string, index: number): string {
   return index === 0 ? 'PORT' : `PORT_${listen.toUpperCase().replaceAll(/[^A-Z0-9]/g, '_')}`
 }
 
-/** A start line or probe: placeholders of the run are filled in, `ports` are those of the relay. */
+/**
+ * Reads a start or probe command and checks its placeholders. `ports` are the proxy's variables.
+ */
 export function readStart(field: Field, ports: readonly string[]): Argv {
   const argv = readArgv(field)
   for (const argument of argv) {
-    for (const [whole, port, word] of argument.matchAll(/\$\{([^}]*)\}|\{([A-Za-z_]+)\}/g)) {
+    for (const [placeholder, port, name] of argument.matchAll(/\$\{([^}]*)\}|\{([A-Za-z_]+)\}/g)) {
       if (port !== undefined && ports.includes(port)) continue
-      if (word !== undefined && placeholders.includes(word)) continue
-      const known = [...placeholders.map((one) => `{${one}}`), ...ports.map((one) => `\${${one}}`)]
+      if (name !== undefined && placeholders.includes(name)) continue
+      const known = [...placeholders.map((item) => `{${item}}`), ...ports.map((item) => `\${${item}}`)]
       const needs = '${PORT} needs a listen entry and handover.proxy'
       const hint = `${needs}; known here: ${known.join(' ')}`
-      field.fail(`unknown placeholder ${whole}`, hint)
+      field.fail(`unknown placeholder ${placeholder}`, hint)
     }
   }
   return argv
 }
 
-/** A hook: it runs in the tree, and everything it names lies in the tree (review shows it all). */
+/** Reads a hook command. It may refer only to files in the tree, so that a review covers them. */
 export function readHook(field: Field): Argv {
   const argv = readArgv(field)
   for (const argument of argv.slice(1)) {
-    if (argument.startsWith('/') || climbs(argument)) {
+    if (argument.startsWith('/') || hasParentSegment(argument)) {
       field.fail(`"${argument}" leads out of the tree, a hook names files of the tree only`)
     }
   }
@@ -74,16 +77,16 @@ export function readTreePath(field: Field): string {
 }
 
 function readArgv(field: Field): Argv {
-  const argv = field.list(argumentsMax).map((one) => one.text(argumentBytesMax))
+  const argv = field.list(argumentsMax).map((item) => item.text(argumentBytesMax))
   const program = argv[0] ?? ''
   if (program === '') field.fail('names no program')
-  if (program.startsWith('/') || climbs(program)) {
+  if (program.startsWith('/') || hasParentSegment(program)) {
     const hint = 'an operator can put another command in its place in the local configuration'
     field.fail(`program "${program}" is neither a name on PATH nor a path inside the tree`, hint)
   }
   return argv
 }
 
-function climbs(argument: string): boolean {
+function hasParentSegment(argument: string): boolean {
   return argument.split(/[/=]/).includes('..')
 }

@@ -4,12 +4,12 @@ import { showHidden } from '../../base/typed.ts'
 import { SECOND } from '../../base/units.ts'
 import type { Json } from './json.ts'
 
-/** What names in `ota.json` are made of, as in every record. */
+/** Names in `ota.json` follow the same rules as names in signed records. */
 export const namePattern = /^[a-z0-9][a-z0-9.-]*$/
 
 /**
- * A place in `ota.json`, or in another such `file`, named by its path; each reader takes one exact
- * type or throws `BAD_TREE`.
+ * A value in `ota.json` or a similar file, with its path. Each method reads one type or throws
+ * `BAD_TREE`.
  */
 export class Field {
   readonly path: string
@@ -22,7 +22,7 @@ export class Field {
     this.file = file
   }
 
-  /** `read`, or `fallback` where the key is not there. There is no null in the file. */
+  /** Returns `fallback` if the key is missing, and otherwise calls `read`. Null is not missing. */
   or<A, B>(fallback: A, read: (field: Field) => B): A | B {
     return this.#value === undefined ? fallback : read(this)
   }
@@ -31,7 +31,7 @@ export class Field {
     return typeof this.#value === 'string'
   }
 
-  /** An object with these keys at most; keys that begin with `x-` are anybody's own. */
+  /** Reads an object that has only these keys, plus custom ones starting with `x-`. */
   object<K extends string>(...keys: readonly K[]): (key: K) => Field {
     const map = this.#map()
     const known: readonly string[] = keys
@@ -43,7 +43,7 @@ export class Field {
       new Field(map.get(key), this.path === '' ? key : `${this.path}.${key}`, this.file)
   }
 
-  /** An object whose keys are names of the author's, at most `max`. */
+  /** Reads an object with up to `max` user-defined keys. */
   entries(max: number): readonly (readonly [string, Field])[] {
     const entries = [...this.#map()].filter(([key]) => !key.startsWith('x-'))
     if (entries.length > max) this.fail(`at most ${max} entries, have ${entries.length}`)
@@ -52,12 +52,12 @@ export class Field {
 
   list(max: number): readonly Field[] {
     const value = this.#value
-    if (!isList(value)) return this.#wrong('a list')
+    if (!isList(value)) return this.#failExpected('a list')
     if (value.length > max) this.fail(`at most ${max} entries, have ${value.length}`)
-    return value.map((one, index) => new Field(one, `${this.path}[${index}]`, this.file))
+    return value.map((item, index) => new Field(item, `${this.path}[${index}]`, this.file))
   }
 
-  /** A list in which nothing stands twice. */
+  /** Reads a list without duplicates. */
   set<T extends string | number>(max: number, read: (field: Field) => T): readonly T[] {
     const values = this.list(max).map(read)
     if (new Set(values).size < values.length) this.fail('an entry twice')
@@ -67,7 +67,7 @@ export class Field {
   /** At most `max` bytes, no control characters, and `pattern` if given. */
   text(max: number, pattern = /^/): string {
     const value = this.#value
-    if (typeof value !== 'string') return this.#wrong('a text')
+    if (typeof value !== 'string') return this.#failExpected('a text')
     const size = fromText(value).byteLength
     if (size > max) this.fail(`at most ${max} bytes, have ${size}`)
     if (/\p{Cc}|\p{Cs}/u.test(value)) this.fail('control character or half a character')
@@ -77,12 +77,12 @@ export class Field {
 
   oneOf<const T extends string | number>(...values: readonly T[]): T {
     const found = values.find((value) => value === this.#value)
-    return found ?? this.#wrong(`one of ${values.join(', ')}`)
+    return found ?? this.#failExpected(`one of ${values.join(', ')}`)
   }
 
   integer(min: number, max: number): number {
     const value = this.#number(min, max)
-    if (!Number.isInteger(value)) return this.#wrong('an integer')
+    if (!Number.isInteger(value)) return this.#failExpected('an integer')
     return value
   }
 
@@ -90,43 +90,43 @@ export class Field {
     return this.#number(min, max)
   }
 
-  /** Seconds in the file, milliseconds here. */
+  /** Reads seconds and returns milliseconds. */
   seconds(min: number, max: number): number {
     return Math.round(this.#number(min, max) * SECOND)
   }
 
   bool(): boolean {
-    return typeof this.#value === 'boolean' ? this.#value : this.#wrong('true or false')
+    return typeof this.#value === 'boolean' ? this.#value : this.#failExpected('true or false')
   }
 
   /** Throws `BAD_TREE` with the path. */
-  fail(reason: string, told?: string): never {
-    const place = this.path === '' ? this.file : `${this.file}: ${this.path}`
-    const hint = told ?? `correct ${this.file} at the top of the tree and pack again`
-    throw new OtaError('BAD_TREE', `${place}: ${reason}`, { hint, facts: { path: this.path } })
+  fail(reason: string, customHint?: string): never {
+    const location = this.path === '' ? this.file : `${this.file}: ${this.path}`
+    const hint = customHint ?? `correct ${this.file} at the top of the tree and pack again`
+    throw new OtaError('BAD_TREE', `${location}: ${reason}`, { hint, facts: { path: this.path } })
   }
 
   #number(min: number, max: number): number {
     const value = this.#value
-    if (typeof value !== 'number') return this.#wrong('a number')
+    if (typeof value !== 'number') return this.#failExpected('a number')
     if (value < min || value > max) this.fail(`need ${min} to ${max}, have ${value}`)
     return value
   }
 
   #map(): ReadonlyMap<string, Json> {
-    return this.#value instanceof Map ? this.#value : this.#wrong('an object')
+    return this.#value instanceof Map ? this.#value : this.#failExpected('an object')
   }
 
-  #wrong(need: string): never {
+  #failExpected(expected: string): never {
     const value = this.#value
-    if (value === undefined) return this.fail(`is missing, need ${need}`)
-    const have =
-      typeof value === 'object' ? kind(value) : showHidden(JSON.stringify(value)).slice(0, 64)
-    return this.fail(`need ${need}, have ${have}`)
+    if (value === undefined) return this.fail(`is missing, need ${expected}`)
+    const actual =
+      typeof value === 'object' ? describeType(value) : showHidden(JSON.stringify(value)).slice(0, 64)
+    return this.fail(`need ${expected}, have ${actual}`)
   }
 }
 
-/** The field, or an object without keys where it is not there: all defaults. */
+/** Treats a missing field as an empty object, so that all its defaults apply. */
 export function orEmpty(field: Field): Field {
   return field.or(new Field(new Map(), field.path, field.file), (present) => present)
 }
@@ -135,7 +135,7 @@ function isList(value: Json | undefined): value is readonly Json[] {
   return Array.isArray(value)
 }
 
-function kind(value: Json): string {
+function describeType(value: Json): string {
   if (value === null) return 'null'
   return isList(value) ? 'a list' : 'an object'
 }

@@ -1,3 +1,4 @@
+/** App parameters: their schema in `ota.json` and their values in `params.json`. */
 import { fromText, type Bytes } from '../../base/bytes.ts'
 import { Field, namePattern } from './field.ts'
 import { parseJson, type Json } from './json.ts'
@@ -11,14 +12,14 @@ import type {
   Restart
 } from './types.ts'
 
-const paramsMost = 64
-const entriesMost = 256
+const paramsMax = 64
+const entriesMax = 256
 const textBytesMax = 1_024
-const nameOfParam = /^[A-Za-z][A-Za-z0-9_.-]{0,63}$/
+const paramNamePattern = /^[A-Za-z][A-Za-z0-9_.-]{0,63}$/
 const keys = ['type', 'min', 'max', 'of', 'most', 'default', 'restart'] as const
 type Key = (typeof keys)[number]
 
-/** Which keys say more about a type; any other is a slip. */
+/** The constraint keys allowed for each type. */
 const bounds: Readonly<Record<ParamType['tag'], readonly Key[]>> = {
   boolean: [],
   integer: ['min', 'max'],
@@ -28,64 +29,64 @@ const bounds: Readonly<Record<ParamType['tag'], readonly Key[]>> = {
   list: ['of', 'most']
 }
 
-/** `params` of `ota.json`: every parameter by its name. */
+/** Reads the `params` schema of `ota.json`. */
 export function readParams(field: Field): Params {
-  // What earlier versions took and gave no effect.
+  // Earlier versions accepted these strings and ignored them.
   if (field.isText) {
     field.oneOf('restart', 'live')
     return new Map()
   }
   const params = new Map<string, Param>()
-  for (const [name, one] of field.entries(paramsMost)) {
-    if (!nameOfParam.test(name)) one.fail(`no name of a parameter: need ${nameOfParam.source}`)
-    const at = one.object(...keys)
-    const type = readType(at)
+  for (const [name, item] of field.entries(paramsMax)) {
+    if (!paramNamePattern.test(name)) item.fail(`invalid parameter name: need ${paramNamePattern.source}`)
+    const get = item.object(...keys)
+    const type = readType(get)
     params.set(name, {
       type,
-      initial: at('default').or(null, (value) => readValue(value, type)),
-      restart: at('restart').or('all', readRestart)
+      initial: get('default').or(null, (value) => readValue(value, type)),
+      restart: get('restart').or('all', readRestart)
     })
   }
   return params
 }
 
 /**
- * Values of a release's `params.json` by its own schema, defaults filled in. Throws `BAD_TREE` with
- * the path of the first value that does not fit.
+ * Validates `params.json` against the schema and fills in defaults. Throws `BAD_TREE` with the path
+ * of the first invalid value.
  */
 export function decodeParams(bytes: Bytes, params: Params): ParamValues {
   return readValues(new Field(parseJson(bytes, 'params.json'), '', 'params.json'), params)
 }
 
 /**
- * Values that stay in force under another release that names none: those it still knows, and
- * defaults for the rest. `bytes` were written by `encodeParams`. Throws as `decodeParams`.
+ * Carries values over to a release that sets none: keeps those still in the schema and uses
+ * defaults for the rest. `bytes` come from `encodeParams`. Throws like `decodeParams`.
  */
 export function keepParams(bytes: Bytes | null, params: Params): ParamValues {
-  const held = bytes === null ? null : parseJson(bytes, 'params.json')
-  const before = held instanceof Map ? [...held] : []
+  const stored = bytes === null ? null : parseJson(bytes, 'params.json')
+  const before = stored instanceof Map ? [...stored] : []
   const known = new Map<string, Json>(before.filter(([name]) => params.has(name)))
   return readValues(new Field(known, '', 'params.json'), params)
 }
 
-/** As the app reads them: one object, one parameter a line. */
+/** Encodes the file that the app reads, with one parameter per line. */
 export function encodeParams(values: ParamValues): Bytes {
   const lines = [...values].map(([name, value]) => `  "${name}": ${JSON.stringify(value)}`)
   return fromText(lines.length === 0 ? '{}\n' : `{\n${lines.join(',\n')}\n}\n`)
 }
 
-/** Names of the parameters whose values differ, those that only one side has included. */
+/** The names of added, removed and changed parameters. */
 export function changedParams(from: ParamValues, to: ParamValues): readonly string[] {
   const names = new Set([...from.keys(), ...to.keys()])
   return [...names].filter((name) => showParam(from.get(name)) !== showParam(to.get(name)))
 }
 
-/** One value for people; `none` where there is none. */
+/** Formats a value for display. */
 export function showParam(value: ParamValue | undefined): string {
   return value === undefined ? 'none' : JSON.stringify(value)
 }
 
-/** What must start anew when these parameters change: the most that any of them asks for. */
+/** The broadest restart that any of the changed parameters requires. */
 export function restartFor(params: Params, changed: readonly string[]): Restart {
   const parts = new Set<string>()
   for (const name of changed) {
@@ -96,9 +97,9 @@ export function restartFor(params: Params, changed: readonly string[]): Restart 
   return parts.size === 0 ? 'nothing' : [...parts]
 }
 
-/** Whether two releases say the same of their program, whatever their labels say. */
-export function sameProgram(one: OtaJson, other: OtaJson): boolean {
-  const [a, b] = [one, other].map((ota) =>
+/** Whether two `ota.json` files are equal apart from `version`. */
+export function sameProgram(first: OtaJson, second: OtaJson): boolean {
+  const [a, b] = [first, second].map((ota) =>
     JSON.stringify({ ...ota, version: '' }, (_, value: unknown) =>
       value instanceof Map ? [...value] : value
     )
@@ -107,13 +108,13 @@ export function sameProgram(one: OtaJson, other: OtaJson): boolean {
 }
 
 function readValues(field: Field, params: Params): ParamValues {
-  const at = field.object(...params.keys())
+  const get = field.object(...params.keys())
   const values = new Map<string, ParamValue>()
   for (const [name, { type, initial }] of params) {
     values.set(
       name,
-      at(name).or(initial, (value) => readValue(value, type)) ??
-        at(name).fail('is missing, and ota.json gives it no default')
+      get(name).or(initial, (value) => readValue(value, type)) ??
+        get(name).fail('is missing, and ota.json gives it no default')
     )
   }
   return values
@@ -132,37 +133,37 @@ function readValue(field: Field, type: ParamType): ParamValue {
     case 'choice':
       return field.oneOf(...type.of)
     case 'list':
-      return field.list(type.most).map((one) => readValue(one, type.of))
+      return field.list(type.most).map((item) => readValue(item, type.of))
     default:
       return type satisfies never
   }
 }
 
-function readType(at: (key: Key) => Field, isInList = false): ParamType {
-  const tag = at('type').oneOf('boolean', 'integer', 'number', 'text', 'choice', 'list')
+function readType(get: (key: Key) => Field, isInList = false): ParamType {
+  const tag = get('type').oneOf('boolean', 'integer', 'number', 'text', 'choice', 'list')
   for (const key of ['min', 'max', 'of', 'most'] as const) {
-    if (!bounds[tag].includes(key)) at(key).or(null, (one) => one.fail(`does not go with ${tag}`))
+    if (!bounds[tag].includes(key)) get(key).or(null, (item) => item.fail(`does not go with ${tag}`))
   }
   switch (tag) {
     case 'boolean':
       return { tag }
     case 'integer':
     case 'number': {
-      const most = tag === 'integer' ? Number.MAX_SAFE_INTEGER : Number.MAX_VALUE
-      const read = (one: Field): number =>
-        tag === 'integer' ? one.integer(-most, most) : one.number(-most, most)
-      const [min, max] = [at('min').or(-most, read), at('max').or(most, read)]
-      if (min > max) at('min').fail(`${min} is above max, ${max}`)
+      const limit = tag === 'integer' ? Number.MAX_SAFE_INTEGER : Number.MAX_VALUE
+      const read = (item: Field): number =>
+        tag === 'integer' ? item.integer(-limit, limit) : item.number(-limit, limit)
+      const [min, max] = [get('min').or(-limit, read), get('max').or(limit, read)]
+      if (min > max) get('min').fail(`${min} is above max, ${max}`)
       return { tag, min, max }
     }
     case 'text':
-      return { tag, max: at('max').or(textBytesMax, (one) => one.integer(0, textBytesMax)) }
+      return { tag, max: get('max').or(textBytesMax, (item) => item.integer(0, textBytesMax)) }
     case 'choice':
-      return { tag, of: readChoices(at('of')) }
+      return { tag, of: readChoices(get('of')) }
     case 'list': {
-      if (isInList) at('type').fail('a list holds no lists')
-      const of = readType(at('of').object(...keys), true)
-      return { tag, of, most: at('most').or(entriesMost, (one) => one.integer(0, entriesMost)) }
+      if (isInList) get('type').fail('a list holds no lists')
+      const of = readType(get('of').object(...keys), true)
+      return { tag, of, most: get('most').or(entriesMax, (item) => item.integer(0, entriesMax)) }
     }
     default:
       return tag satisfies never
@@ -170,11 +171,11 @@ function readType(at: (key: Key) => Field, isInList = false): ParamType {
 }
 
 function readChoices(field: Field): readonly string[] {
-  const words = field.set(64, (one) => one.text(64))
-  return words.length === 0 ? field.fail('names no choice') : words
+  const choices = field.set(64, (item) => item.text(64))
+  return choices.length === 0 ? field.fail('names no choice') : choices
 }
 
 function readRestart(field: Field): Restart {
   if (field.isText) return field.oneOf('nothing', 'all')
-  return field.set(16, (one) => one.text(32, namePattern))
+  return field.set(16, (item) => item.text(32, namePattern))
 }

@@ -1,7 +1,7 @@
 import { mendCharacter, showCharacter } from '../../base/typed.ts'
 
-/** What people write where JSON has something else, and how to mend it; the first that fits. */
-const slips: readonly (readonly [is: RegExp, hint: string])[] = [
+/** Common JSON mistakes and their fixes. The first match applies. */
+const mistakes: readonly (readonly [is: RegExp, hint: string])[] = [
   [/^$/, 'the file is empty, or its end was cut off'],
   [/^(?:\/[/*]|#)/, 'JSON has no comments: delete it'],
   [/^(?:```|~~~)/, 'delete the lines with ```: they belong to the page it was copied from'],
@@ -20,12 +20,12 @@ const slips: readonly (readonly [is: RegExp, hint: string])[] = [
   [/^\p{L}/u, 'put texts and keys in double quotes']
 ]
 
-/** What stands at the head of `rest`, where JSON needs something else, and the way out. */
+/** Describes the unexpected token at the start of `rest` and suggests a fix. */
 export function mendJson(rest: string): { readonly have: string; readonly hint: string } {
-  const [word = ''] = /^(?:\p{L}[\w-]{0,30}|[\d.]{1,30}|\/\/|\/\*|```|[^])?/u.exec(rest) ?? []
-  const known = slips.find(([is]) => is.test(rest))?.[1]
+  const [token = ''] = /^(?:\p{L}[\w-]{0,30}|[\d.]{1,30}|\/\/|\/\*|```|[^])?/u.exec(rest) ?? []
+  const known = mistakes.find(([pattern]) => pattern.test(rest))?.[1]
   return {
-    have: word === '' ? 'the end of the file' : showCharacter(word),
-    hint: mendCharacter(word) ?? known ?? 'it is strict JSON, as other programs write it'
+    have: token === '' ? 'the end of the file' : showCharacter(token),
+    hint: mendCharacter(token) ?? known ?? 'it is strict JSON, as other programs write it'
   }
 }

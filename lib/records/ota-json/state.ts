@@ -1,12 +1,12 @@
+/** Reads the `state`, `migrate` and `check` sections of `ota.json`. Errors are `BAD_TREE`. */
 import { readHook } from './argv.ts'
 import type { Field } from './field.ts'
 import type { Hook, Kind, OtaJson, StateRules } from './types.ts'
 
 const DAY_S = 86_400
 
-/** What the state of an app is and how it goes forward and back. Throws `BAD_TREE`. */
 export function readState(field: Field): StateRules {
-  const at = field.object(
+  const get = field.object(
     'class',
     'schema',
     'from',
@@ -18,17 +18,17 @@ export function readState(field: Field): StateRules {
     'kinds'
   )
   return {
-    class: at('class').oneOf('none', 'snapshot', 'append-only', 'external'),
-    schema: at('schema').or(0, readSchema),
-    from: at('from').or([], (one) => one.set(16, readSchema)),
-    downTo: at('downTo').or([], (one) => one.set(16, readSchema)),
-    lossOk: at('lossOk').or(false, (one) => one.bool()),
-    shared: at('shared').or(false, (one) => one.bool()),
-    snapshot: at('snapshot').or('crash', (one) =>
-      one.isText ? one.oneOf('crash', 'freeze') : readHook(one)
+    class: get('class').oneOf('none', 'snapshot', 'append-only', 'external'),
+    schema: get('schema').or(0, readSchema),
+    from: get('from').or([], (value) => value.set(16, readSchema)),
+    downTo: get('downTo').or([], (value) => value.set(16, readSchema)),
+    lossOk: get('lossOk').or(false, (value) => value.bool()),
+    shared: get('shared').or(false, (value) => value.bool()),
+    snapshot: get('snapshot').or('crash', (value) =>
+      value.isText ? value.oneOf('crash', 'freeze') : readHook(value)
     ),
-    retired: at('retired').or([], (one) => one.set(64, (kind) => kind.text(64))),
-    kinds: at('kinds').or(new Map(), readKinds)
+    retired: get('retired').or([], (value) => value.set(64, (kind) => kind.text(64))),
+    kinds: get('kinds').or(new Map(), readKinds)
   }
 }
 
@@ -38,28 +38,27 @@ function readSchema(field: Field): number {
 
 function readKinds(field: Field): ReadonlyMap<string, Kind> {
   return new Map(
-    field.entries(64).map(([name, one]) => {
-      const at = one.object('is', 'count')
-      const is = at('is').oneOf('durable', 'ephemeral', 'inPlace')
-      const count = at('count').or('same', (rule) => rule.oneOf('same', 'atLeast', 'any'))
+    field.entries(64).map(([name, value]) => {
+      const get = value.object('is', 'count')
+      const is = get('is').oneOf('durable', 'ephemeral', 'inPlace')
+      const count = get('count').or('same', (rule) => rule.oneOf('same', 'atLeast', 'any'))
       return [name, { is, count }]
     })
   )
 }
 
-/** The transition program of a release. Throws `BAD_TREE`. */
 export function readMigrate(field: Field): OtaJson['migrate'] {
-  const at = field.object('run', 'down', 'timeout')
+  const get = field.object('run', 'down', 'timeout')
   return {
-    run: readHook(at('run')),
-    down: at('down').or(null, readHook),
-    timeoutMs: at('timeout').or(600_000, (one) => one.seconds(1, DAY_S))
+    run: readHook(get('run')),
+    down: get('down').or(null, readHook),
+    timeoutMs: get('timeout').or(600_000, (value) => value.seconds(1, DAY_S))
   }
 }
 
-/** The program that counts what a state holds. Throws `BAD_TREE`. */
+/** Reads the hook that counts the items in the app's state. */
 export function readCheck(field: Field): Hook {
-  const at = field.object('run', 'timeout')
-  const timeoutMs = at('timeout').or(60_000, (one) => one.seconds(1, DAY_S))
-  return { run: readHook(at('run')), timeoutMs }
+  const get = field.object('run', 'timeout')
+  const timeoutMs = get('timeout').or(60_000, (value) => value.seconds(1, DAY_S))
+  return { run: readHook(get('run')), timeoutMs }
 }

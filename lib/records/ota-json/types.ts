@@ -1,12 +1,12 @@
+/** The types of a parsed `ota.json`. */
+
 /** A program and its arguments, no shell; the program is a name on PATH or a path in the tree. */
 export type Argv = readonly string[]
 
 /** Version of the PROXY protocol: text or binary. */
 export type ProxyProtocol = 'v1' | 'v2'
 
-/**
- * How an app is asked whether it is well; addresses are of the app itself, never the public one.
- */
+/** A health probe. It targets the app's own address, never the public one. */
 export type Probe =
   | {
       readonly tag: 'http'
@@ -20,7 +20,7 @@ export type Probe =
     }
   | { readonly tag: 'tcp'; readonly listen: string; readonly proxyProtocol?: ProxyProtocol }
   | { readonly tag: 'command'; readonly run: Argv }
-  /** Well if it has not ended for so long. */
+  /** Healthy once the process has stayed alive this long. */
   | { readonly tag: 'alive'; readonly aliveMs: number }
 
 export interface Listen {
@@ -39,7 +39,7 @@ export interface Hook {
   readonly timeoutMs: number
 }
 
-/** What counts when two generations of state are compared. */
+/** How one kind of data is compared between two state generations. */
 export interface Kind {
   readonly is: 'durable' | 'ephemeral' | 'inPlace'
   readonly count: 'same' | 'atLeast' | 'any'
@@ -54,7 +54,7 @@ export interface Handover {
   readonly drainMaxMs: number
   /** How long a drain may keep new clients waiting; equal to `drainMaxMs` if the file sets that. */
   readonly stallMaxMs: number
-  /** For how long an exclusive hand-over may leave nobody serving; null: as long as it takes. */
+  /** The maximum downtime of an exclusive handover; null for no limit. */
   readonly maxPauseMs: number | null
   readonly proxy: 'off' | 'bytes' | 'hold'
 }
@@ -76,7 +76,7 @@ export type Responsibility =
   | { readonly tag: 'app' }
   | { readonly tag: 'command'; readonly run: Argv }
 
-/** What a parameter may be; bounds count themselves, of a text in bytes. */
+/** A parameter's type. Bounds are inclusive, and text length is in bytes. */
 export type ParamType =
   | { readonly tag: 'boolean' }
   | { readonly tag: 'integer' | 'number'; readonly min: number; readonly max: number }
@@ -87,12 +87,12 @@ export type ParamType =
 export type ParamValue = boolean | number | string | readonly ParamValue[]
 export type ParamValues = ReadonlyMap<string, ParamValue>
 
-/** What starts anew for a change: nothing, parts that the app starts by itself, or all of it. */
+/** What a change restarts: nothing, the whole app, or parts that the app restarts itself. */
 export type Restart = 'nothing' | 'all' | readonly string[]
 
 export interface Param {
   readonly type: ParamType
-  /** Null: a release has to name a value. */
+  /** The default value. If null, each release must set one. */
   readonly initial: ParamValue | null
   readonly restart: Restart
 }
@@ -101,8 +101,8 @@ export interface Param {
 export type Params = ReadonlyMap<string, Param>
 
 /**
- * `ota.json` at the top of a tree, every default filled in: what to start, probe, migrate and hand
- * over. The tree digest signs it. Seconds of the file are milliseconds here.
+ * The `ota.json` at the root of a tree, with defaults applied and durations in milliseconds. It is
+ * covered by the signed tree digest.
  */
 export interface OtaJson {
   readonly name: string
@@ -110,13 +110,13 @@ export interface OtaJson {
   /** 0 any program, 1 takes sockets, 2 speaks the control stream. */
   readonly level: 0 | 1 | 2
   readonly requires: {
-    /** Least version of the daemon, "" any. */
+    /** Minimum daemon version; "" for any. */
     readonly daemon: string
     /** Empty: any. */
     readonly os: readonly string[]
     /** Empty: any. */
     readonly arch: readonly string[]
-    /** As ">=20", "" any. */
+    /** Such as ">=20"; "" for any. */
     readonly node: string
   }
   readonly start: Argv
@@ -128,7 +128,7 @@ export interface OtaJson {
     readonly probe: Probe
     readonly intervalMs: number
     readonly badForMs: number
-    /** 0 none. */
+    /** 0 disables the watchdog. */
     readonly watchdogMs: number
   }
   readonly handover: Handover
@@ -140,7 +140,7 @@ export interface OtaJson {
     readonly windowMs: number
     readonly probe: Argv | null
   }
-  /** Bytes and counts; null: no limit of the release's own. */
+  /** In bytes or counts. Null if the release sets no limit. */
   readonly limits: {
     readonly memory: number | null
     readonly pids: number | null
@@ -153,8 +153,8 @@ export interface OtaJson {
   }
   readonly responsibility: Responsibility
   readonly eras: readonly string[]
-  /** What `params.json` beside it may say; empty: there is no such file. */
+  /** The schema of `params.json`. Empty if the app has no parameters. */
   readonly params: Params
-  /** Parts of the app that it can start anew by itself. */
+  /** Parts of the app that it can restart by itself. */
   readonly parts: readonly string[]
 }

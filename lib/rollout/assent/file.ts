@@ -1,3 +1,4 @@
+/** Reads and validates the `votes` and `endorse` sections of a policy file. */
 import { isOtaError } from '../../base/errors.ts'
 import { DAY, MINUTE } from '../../base/units.ts'
 import {
@@ -21,14 +22,14 @@ import {
 
 type Shares = Pick<Policy['others'], 'votesNeedPpm' | 'votesAgainstPpm' | 'votesWithinMs'>
 
-/** What operators and an outside key must say of a release, as a policy file has it. */
+/** The operator vote and external endorsement that a release requires. */
 export interface Assent {
   readonly votes: Shares
   readonly ballot: Ballot | null
   readonly endorser: Endorser | null
 }
 
-/** `votes` and `endorse` of a policy file; `nodes` may vote unless `votes.of` says how many. */
+/** Reads `votes` and `endorse`. The total voting weight, `votes.of`, defaults to `nodes`. */
 export function readAssent(file: Section, others: Policy['others'], nodes: number): Assent {
   const section = file.section('votes')
   const votes = {
@@ -42,37 +43,37 @@ export function readAssent(file: Section, others: Policy['others'], nodes: numbe
   if (weight < 1 || weight > ballotWeightMax) {
     refuse('votes.of', `must be between 1 and ${ballotWeightMax}`)
   }
-  const isAsked = votes.votesNeedPpm > 0
-  if (!isAsked && turnoutPpm > 0) refuse('votes.turnout', 'without votes.need nobody is asked')
+  const isRequired = votes.votesNeedPpm > 0
+  if (!isRequired && turnoutPpm > 0) refuse('votes.turnout', 'requires votes.need')
   return {
     votes,
-    ballot: isAsked ? { turnoutPpm, weight } : null,
+    ballot: isRequired ? { turnoutPpm, weight } : null,
     endorser: file.get('endorse', null, readEndorser)
   }
 }
 
-/** The policy with these terms, in its fields and extensions. */
+/** Returns the policy with the terms written into its fields and extensions. */
 export function withAssentOf(policy: Policy, { votes, ballot, endorser }: Assent): Policy {
   const ext = withAssent(policy.ext, { ballot, endorser })
   return { ...policy, others: { ...policy.others, ...votes }, ext }
 }
 
-/** Why terms cannot be followed, as path and reason; null: they can. */
+/** Returns the path and reason of the first invalid term, or null. */
 export function assentFault({ others, ext }: Policy): readonly [string, string] | null {
   if (ballotOf(ext) === 'unreadable') return ['votes', 'the terms cannot be read']
   if (endorserOf(ext) === 'unreadable') return ['endorse', 'the key cannot be read']
   const { votesNeedPpm, votesWithinMs } = others
   if (votesNeedPpm === 0) return null
-  const isTime = votesWithinMs >= MINUTE && votesWithinMs <= 90 * DAY
-  return isTime ? null : ['votes.within', 'a vote is open for 1 minute to 90 days']
+  const isInRange = votesWithinMs >= MINUTE && votesWithinMs <= 90 * DAY
+  return isInRange ? null : ['votes.within', 'a vote is open for 1 minute to 90 days']
 }
 
-/** `{ "key": z32, "name": text }`: who must endorse the release beside its signers. */
+/** Reads `{ "key": z32, "name": text }`. */
 function readEndorser(value: unknown, path: string): Endorser | null {
   if (value === null) return null
   if (typeof value !== 'object') return refuse(path, 'must be { "key": KEY, "name": TEXT }')
-  const { key, name, ...more } = value as Readonly<Record<string, unknown>>
-  const [extra] = Object.keys(more)
+  const { key, name, ...rest } = value as Readonly<Record<string, unknown>>
+  const [extra] = Object.keys(rest)
   if (extra !== undefined) refuse(`${path}.${extra}`, 'is not a field of a policy')
   const text = readText(name, `${path}.name`)
   if (!/^[^\p{Cc}]{1,32}$/u.test(text)) refuse(`${path}.name`, 'must be 1 to 32 letters')

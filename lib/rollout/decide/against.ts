@@ -1,3 +1,4 @@
+/** Checks of signed state that can block a release: trust, quorum, controls and attestations. */
 import type { Code } from '../../base/codes.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
@@ -10,7 +11,7 @@ import { endorsedNow } from '../assent/endorsed.ts'
 import { votesNow } from '../assent/votes.ts'
 import type { Judged } from './facts.ts'
 
-/** What is seen of the world in one moment, as far as it may stand against a release. */
+/** The inputs of the checks at one point in time. */
 export interface Moment {
   readonly believed: Believed
   readonly pool: Pick<
@@ -26,14 +27,14 @@ export interface Moment {
     | 'shadows'
   >
   readonly nowMs: number
-  /** This clock against the median of the peers. */
+  /** Offset of the local clock from the peers' median. */
   readonly clockSkewMs: number | null
   readonly platform: string
-  /** Organisations that this node's operator asks for at least. */
+  /** Minimum number of attesting organisations set by the operator. */
   readonly attest: number
 }
 
-/** One condition answered; an unmet one carries its code. */
+/** The result of one check. A failed check carries an error code. */
 export interface Answer {
   readonly ok: boolean
   readonly text: string
@@ -42,7 +43,6 @@ export interface Answer {
   readonly code?: Code
 }
 
-/** What signers and their keys say of a release, in the order in which it is asked. */
 export type AgainstId =
   | 'trust'
   | 'signatures'
@@ -55,29 +55,28 @@ export type AgainstId =
   | 'votes'
   | 'endorsement'
 
-/** How near a release is: nothing runs here yet, or this node leaves what it runs. */
 export interface Nearness {
-  /** A first install moves no stage, so that staleness does not stop it; a freeze does. */
+  /** Nothing is installed yet. A stale network allows a first install; a frozen one does not. */
   readonly first: boolean
-  /** The fleet has halted it, as far as this node knows. */
+  /** The fleet is known to have halted the release. */
   readonly halted: boolean
 }
 
 /**
- * Everything that is judged anew whenever a release comes a step nearer: at the decision, before
- * its bytes are unpacked, and just before it takes charge (S19). The same for all three, so that
- * what was decided is never withheld for a reason that the decision cannot see.
+ * Runs all checks. They run at the decision, before unpacking and just before cutover (S19). Using
+ * the same checks each time means that an upgrade is never blocked for a reason the decision cannot
+ * see.
  */
 export function standings(
-  moment: Moment,
-  judged: Judged,
+  input: Moment,
+  release: Judged,
   { first, halted }: Nearness
 ): Readonly<Record<AgainstId, Answer>> {
-  const { equals, aborted, floor, paused, hex, known } = judged
+  const { equals, aborted, floor, paused, hex, known } = release
   const { policy } = known.body
   return {
-    trust: trustNow(moment, first),
-    signatures: signaturesNow(moment, judged),
+    trust: trustNow(input, first),
+    signatures: checkSignatures(input, release),
     equal:
       equals === 0
         ? met('no other release has its number')
@@ -92,15 +91,15 @@ export function standings(
         ? met('below no floor')
         : unmet('ROLLBACK_REFUSED', `below the floor ${toShortName(floor)}`),
     pause: paused ? unmet('PAUSED', 'paused by the signers') : met('not paused'),
-    brake: brakeNow(moment, judged),
-    attestations: attestedNow(moment, judged),
-    votes: votesNow(moment, hex, policy),
-    endorsement: endorsedNow(moment, hex, policy)
+    brake: brakeNow(input, release),
+    attestations: attestedNow(input, release),
+    votes: votesNow(input, hex, policy),
+    endorsement: endorsedNow(input, hex, policy)
   }
 }
 
-/** The order of `AgainstId`, as `why` shows it. */
-const againstOrder: readonly AgainstId[] = [
+/** The order in which `why` lists the checks. */
+const checkOrder: readonly AgainstId[] = [
   'trust',
   'signatures',
   'equal',
@@ -113,34 +112,33 @@ const againstOrder: readonly AgainstId[] = [
   'endorsement'
 ]
 
-/** The first thing that stands against a release, or null. */
-export function firstAgainst(answers: Readonly<Record<AgainstId, Answer>>): Answer | null {
-  const id = againstOrder.find((one) => !answers[one].ok)
-  return id === undefined ? null : answers[id]
+export function firstAgainst(results: Readonly<Record<AgainstId, Answer>>): Answer | null {
+  const id = checkOrder.find((checkId) => !results[checkId].ok)
+  return id === undefined ? null : results[id]
 }
 
-/** Nothing stands against this release but what stands against every one. */
-export function isUnopposed(moment: Moment, judged: Judged): boolean {
-  const answers = standings(moment, judged, { first: true, halted: false })
-  return againstOrder.every((id) => id === 'trust' || answers[id].ok)
+/** Whether all checks pass except `trust`, which affects every release alike. */
+export function isUnopposed(input: Moment, release: Judged): boolean {
+  const results = standings(input, release, { first: true, halted: false })
+  return checkOrder.every((id) => id === 'trust' || results[id].ok)
 }
 
 /**
- * Whether anything may be built upon what is believed: no fork, not expired, the clock near that of
- * the peers (S47), a protocol that the network still speaks, and fresh, where the trust lists
- * beacons (S37, S39, S40). Staleness stops the steps of those who run something; a freeze, and what
- * most beacons say is withheld, stop installs.
+ * Checks that the trust state is usable: no fork, not expired, clock close to the peers' (S47), a
+ * supported protocol, and fresh if the trust lists beacons (S37, S39, S40). Staleness blocks
+ * upgrades. A freeze, or statements that most beacons show to be withheld, also blocks first
+ * installs.
  */
-export function trustNow(moment: Moment, first: boolean): Answer {
-  const { believed, nowMs, clockSkewMs, pool } = moment
+export function trustNow(input: Moment, first: boolean): Answer {
+  const { believed, nowMs, clockSkewMs, pool } = input
   const { trust, fork } = believed
   if (trust === null) return unmet('TRUST_UNSETTLED', 'no trust is here yet')
-  if (fork.length > 0) return unmet('TRUST_FORK', 'two trusts stand against each other')
+  if (fork.length > 0) return unmet('TRUST_FORK', 'two trust documents conflict')
   const { version, protoLow } = trust.body
   if (protoLow > wireVersions.high) {
-    const asked = `trust ${version} asks for gossip protocol ${protoLow}`
-    const spoken = `this program speaks up to ${wireVersions.high}`
-    return unmet('PROTOCOL_RANGE', `${asked}, ${spoken}: update it`)
+    const required = `trust ${version} asks for gossip protocol ${protoLow}`
+    const supported = `this program speaks up to ${wireVersions.high}`
+    return unmet('PROTOCOL_RANGE', `${required}, ${supported}: update it`)
   }
   if (expired(believed, nowMs)) return unmet('TRUST_EXPIRED', `trust ${version} has expired`)
   if (isClockOff(clockSkewMs)) {
@@ -148,11 +146,11 @@ export function trustNow(moment: Moment, first: boolean): Answer {
   }
   const claim = pool.claim(nowMs)
   if (claim?.majority === true) {
-    const what =
+    const withheld =
       claim.code === 'TRUST_WITHHELD'
         ? `trust ${claim.trustVersion} that nobody gives`
         : 'statements that nobody gives'
-    return unmet(claim.code, `${what}, named by ${claim.by.join(', ')}`)
+    return unmet(claim.code, `${withheld}, named by ${claim.by.join(', ')}`)
   }
   const fresh = pool.freshness(nowMs)
   if (fresh.state === 'frozen') return unmet('FROZEN', `frozen: ${ageText(fresh.ageMs)}`)
@@ -160,50 +158,51 @@ export function trustNow(moment: Moment, first: boolean): Answer {
   return met(fresh.state === 'none' ? `trust ${version}` : `trust ${version}, ${fresh.state}`)
 }
 
-/** gossip, clock: more than an hour off the peers' median holds everything (S47). */
+/** A clock more than an hour off the peers' median blocks all progress (S47). */
 export function isClockOff(skewMs: number | null): boolean {
   return skewMs !== null && Math.abs(skewMs) > HOUR
 }
 
-function signaturesNow({ believed }: Moment, { permission, admitted }: Judged): Answer {
+function checkSignatures({ believed }: Moment, { permission, admitted }: Judged): Answer {
   const { have, need, signers } = permission
   const under = believed.trust === null ? '' : ` under trust ${believed.trust.body.version}`
   const text = `${have} of ${need} signatures (${signers.join(', ')})${under}`
-  // enough people, but of another epoch, without a draw value, or with a number used twice
+  // A release with enough signatures is still not admitted if it has the wrong epoch, lacks a draw
+  // value or reuses a number.
   const isShort = have < need || !admitted
-  const said = have >= need && !admitted ? `${text}, not admitted` : text
-  return { ...(isShort ? unmet('THRESHOLD_NOT_MET', said) : met(said)), have, need }
+  const message = have >= need && !admitted ? `${text}, not admitted` : text
+  return { ...(isShort ? unmet('THRESHOLD_NOT_MET', message) : met(message)), have, need }
 }
 
-/** One brake key stops the steps of a release for a day at most (S104). */
+/** A brake pauses a rollout for at most a day (S104). */
 export function brakeNow({ pool, nowMs }: Moment, { hex }: Judged): Answer {
   const { live, acts, untilMs } = pool.brakes(hex, nowMs)
   if (live.length === 0) return met('no brake')
-  const who = [...new Set(live.map(({ label }) => label))].join(', ')
-  if (!acts) return met(`braked by ${who}, which is too few keys`)
-  const why = [...new Set(live.map(({ reason }) => reason))].join(', ')
+  const labels = [...new Set(live.map(({ label }) => label))].join(', ')
+  if (!acts) return met(`braked by ${labels}, which is too few keys`)
+  const reasons = [...new Set(live.map(({ reason }) => reason))].join(', ')
   const left = untilMs === null ? '' : `, ${forText(Math.max(0, untilMs - nowMs))} left`
-  return unmet('PAUSED', `braked by ${who} (${why})${left}`)
+  return unmet('PAUSED', `braked by ${labels} (${reasons})${left}`)
 }
 
 /**
- * Organisations that built the artifact of this platform and got the signed tree: as many as the
- * trust, the policy or this node's operator ask for, whoever asks for most (S54). One listed
- * builder who got another tree blocks, until a resume names the dispute (S55).
+ * Checks that enough organisations reproduced this platform's signed tree. The highest of the
+ * trust, policy and operator requirements applies (S54). A listed builder that got a different tree
+ * blocks the release until a resume lifts the dispute (S55).
  */
-export function attestedNow(moment: Moment, { known, hex }: Judged): Answer {
+export function attestedNow(input: Moment, { known, hex }: Judged): Answer {
   const { artifacts, policy } = known.body
   const need = Math.max(
-    moment.believed.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,
+    input.believed.trust?.body.roles.find(({ role }) => role === ROLE.build)?.threshold ?? 0,
     policy.others.attest,
-    moment.attest
+    input.attest
   )
   const index = artifacts.findIndex(
-    ({ platform, component }) => platform === moment.platform && component === ''
+    ({ platform, component }) => platform === input.platform && component === ''
   )
-  // the platform is a condition of its own
+  // A missing platform is reported by a separate condition.
   if (index < 0) return met('nothing for this platform to attest')
-  const { organisations, conflicts } = moment.pool.attestations(hex, index, moment.nowMs)
+  const { organisations, conflicts } = input.pool.attestations(hex, index, input.nowMs)
   const have = organisations.length
   const dispute = conflicts[0]
   if (dispute !== undefined) {
@@ -228,7 +227,7 @@ function ageText(ageMs: number | null): string {
   return ageMs === null ? 'no beacon was ever heard' : `no beacon for ${forText(ageMs)}`
 }
 
-/** A duration for people, in its two largest units at most. */
+/** Formats a duration with at most its two largest units. */
 export function forText(ms: number): string {
   if (ms < MINUTE) return `${Math.ceil(ms / SECOND)} s`
   if (ms < HOUR) return `${Math.floor(ms / MINUTE)} min`

@@ -5,21 +5,21 @@ import { leastMs } from '../plan/policy.ts'
 import { forText } from './against.ts'
 import type { RolloutMemory, Run } from './memory.ts'
 
-/** For people: the rollout that a newer release waits for, and how long at least (S69). */
+/** Describes the rollout that a newer release is queued behind, and the minimum wait (S69). */
 export function behindText({ id, body }: KnownRelease, { runs }: RolloutMemory, nowMs: number) {
   const name = body.label || toShortName(id)
   const run = runs[toHex(id)]
   if (run === undefined) return `waits behind ${name}`
   if (run.phase === 'stalled') return `waits behind ${name}, which has stalled and waits for people`
-  const leftMs = leastLeftMs(body.policy, run, nowMs)
+  const leftMs = minRemainingMs(body.policy, run, nowMs)
   return `waits behind ${name}${leftMs > 0 ? `, for ${forText(leftMs)} at least` : ''}`
 }
 
-/** What is left of a rollout if nothing holds it, in ms: its bakes, without the time to fill. */
-function leastLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
+/** The minimum remaining time of a rollout: its bake times, excluding the time to fill stages. */
+function minRemainingMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
   const { startAtMs, endAtMs } = policy.time
-  const wholeMs = Math.max(0, startAtMs - nowMs) + stagesLeftMs(policy, run, nowMs)
-  return endAtMs > 0 ? Math.min(wholeMs, Math.max(0, endAtMs - nowMs)) : wholeMs
+  const totalMs = Math.max(0, startAtMs - nowMs) + stagesLeftMs(policy, run, nowMs)
+  return endAtMs > 0 ? Math.min(totalMs, Math.max(0, endAtMs - nowMs)) : totalMs
 }
 
 function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: number): number {
@@ -28,5 +28,5 @@ function stagesLeftMs(policy: KnownRelease['body']['policy'], run: Run, nowMs: n
   const sinceMs = run.bakeMs ?? nowMs
   const bakes = plan.stages.slice(Math.max(0, run.stage - 1)).map(({ bakeMs }) => bakeMs)
   const [first = 0, ...later] = bakes
-  return later.reduce((all, bakeMs) => all + bakeMs, Math.max(0, sinceMs + first - nowMs))
+  return later.reduce((sum, bakeMs) => sum + bakeMs, Math.max(0, sinceMs + first - nowMs))
 }

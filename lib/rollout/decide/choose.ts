@@ -15,53 +15,53 @@ import { isOpenTo } from './operator.ts'
 import { isNewer, isPast, statusOf } from './queue.ts'
 
 /**
- * Take back, else install first, else what the operator takes by hand, else the live rollout, else
- * what the fleet has completed.
+ * Chooses the node's next action. In order of priority: rollback, first install, a manually applied
+ * release, the live rollout, catching up with a completed release.
  */
-export function choose(choice: Choice): Chosen {
-  const { draft, releases, live, alarm } = choice
-  const undo = undoOf(choice)
+export function choose(state: Choice): Chosen {
+  const { draft, releases, live, alarm } = state
+  const undo = chooseRollback(state)
   if (undo !== null) return { act: undo, about: null, conditions: () => [] }
   const { input } = draft
-  if (input.node.running === null) return installFirst(choice)
-  const byHand = takeByHand(choice)
-  if (byHand !== null && byHand.act.tag !== 'wait') return byHand
-  const asked = live === null || isPast(input, live) ? null : takeTurn(choice, live)
-  if (asked !== null && asked.act.tag !== 'wait') return asked
+  if (input.node.running === null) return chooseFirstInstall(state)
+  const manual = chooseManual(state)
+  if (manual !== null && manual.act.tag !== 'wait') return manual
+  const liveAction = live === null || isPast(input, live) ? null : takeTurn(state, live)
+  if (liveAction !== null && liveAction.act.tag !== 'wait') return liveAction
   const completed = releases.filter(
     (facts) => statusOf(input, facts) === 'completed' && isNewer(input, facts)
   )
-  // S50: who has a barrier before it takes that one first; a pin or a skip leaves the others
+  // Install a pending barrier first, and pass over releases excluded by a pin or skip (S50).
   const late = completed.findLast((facts) => isOpenTo(input, facts)) ?? completed.at(-1)
   if (late !== undefined && late !== live) {
     const run = draft.runOf(late.hex)
     const turn = lateTurn({ input, facts: late, alarm }, run)
-    const caught = deedFor(choice, late, { way: 'catch-up', turn })
-    if (caught.act.tag !== 'wait' || (asked === null && byHand === null)) return caught
+    const catchUp = deedFor(state, late, { way: 'catch-up', turn })
+    if (catchUp.act.tag !== 'wait' || (liveAction === null && manual === null)) return catchUp
   }
-  return byHand ?? asked ?? aboutNewest(choice)
+  return manual ?? liveAction ?? waitOnNewest(state)
 }
 
 /**
- * `apply --now` of a release whose rollout has not begun, or is over: it waits neither for the one
- * before nor for its own delay. A node that gets its releases as files hears of no end of a
- * rollout, and would stay behind the first one for ever.
+ * Handles `apply --now` for a release that is not live, bypassing the queue and the delay. A node
+ * that imports releases from files never learns that a rollout ended, and would otherwise stay
+ * queued behind the first one.
  */
-function takeByHand(choice: Choice): Chosen | null {
-  const { draft, releases, live } = choice
+function chooseManual(state: Choice): Chosen | null {
+  const { draft, releases, live } = state
   const { input } = draft
   const facts = releases.findLast(
-    (one) =>
-      one !== live &&
-      (input.self.appliedNow ?? []).some((id) => equal(id, one.id)) &&
-      isNewer(input, one) &&
-      !['halted', 'ended'].includes(statusOf(input, one))
+    (candidate) =>
+      candidate !== live &&
+      (input.self.appliedNow ?? []).some((id) => equal(id, candidate.id)) &&
+      isNewer(input, candidate) &&
+      !['halted', 'ended'].includes(statusOf(input, candidate))
   )
-  return facts === undefined ? null : deedFor(choice, facts, { way: 'by-hand', turn: null })
+  return facts === undefined ? null : deedFor(state, facts, { way: 'by-hand', turn: null })
 }
 
-/** Own failure is the node's; this is what the fleet or a quorum asks for, spread over minutes. */
-function undoOf({ draft, releases, alarm }: Choice): Act | null {
+/** A rollback after a fleet halt or an abort, spread over time. The node handles local failures. */
+function chooseRollback({ draft, releases, alarm }: Choice): Act | null {
   const { input } = draft
   const { running, previous } = input.node
   if (running === null || previous === null || !mayReturnTo({ input }, previous)) return null
@@ -70,11 +70,11 @@ function undoOf({ draft, releases, alarm }: Choice): Act | null {
   const { policy } = facts.rollout
   const run = draft.runOf(facts.hex)
   const abortedMs = input.memory.aborted[facts.hex]
-  const scene = { input, facts, alarm }
+  const context = { input, facts, alarm }
   const isHalt =
     run?.phase === 'halted' &&
     run.resume === facts.rollout.resume &&
-    undoes(scene, run.haltStage ?? 1)
+    undoes(context, run.haltStage ?? 1)
   const learnedMs = abortedMs ?? (isHalt ? run.learnedMs : null)
   if (learnedMs === null) return null
   const delay = undoMs(facts.id, input.self.nodeKey, policy.halt.undoSpreadMs)
@@ -85,32 +85,32 @@ function undoOf({ draft, releases, alarm }: Choice): Act | null {
 }
 
 /**
- * Nothing installed: the newest completed release, else the newest not halted; own checks only. One
- * that is braked, paused, in dispute or below a floor is passed over while there is another (S46).
+ * Picks the newest completed release, or else the newest that is not halted, using local checks
+ * only. A braked, paused, disputed or below-floor release is skipped if there is another (S46).
  */
-function installFirst(choice: Choice): Chosen {
-  const { draft, releases } = choice
+function chooseFirstInstall(state: Choice): Chosen {
+  const { draft, releases } = state
   const { input } = draft
-  const fits = releases.filter(
+  const candidates = releases.filter(
     (facts) =>
       facts.equals === 0 &&
       !input.node.quarantine.some(({ release, why }) => why === 'own' && equal(release, facts.id))
   )
-  const moment = momentOf(input)
-  const completed = fits.filter((facts) => statusOf(input, facts) === 'completed')
-  const others = fits.filter((facts) => {
+  const checkInput = momentOf(input)
+  const completed = candidates.filter((facts) => statusOf(input, facts) === 'completed')
+  const others = candidates.filter((facts) => {
     const status = statusOf(input, facts)
     return status !== 'halted' && status !== 'ended'
   })
-  const isFree = (facts: ReleaseFacts) => isUnopposed(moment, facts) && isOpenTo(input, facts)
+  const isAllowed = (facts: ReleaseFacts) => isUnopposed(checkInput, facts) && isOpenTo(input, facts)
   const facts =
-    completed.findLast(isFree) ?? others.findLast(isFree) ?? completed.at(-1) ?? others.at(-1)
+    completed.findLast(isAllowed) ?? others.findLast(isAllowed) ?? completed.at(-1) ?? others.at(-1)
   return facts === undefined
-    ? aboutNewest(choice)
-    : deedFor(choice, facts, { way: 'first', turn: null })
+    ? waitOnNewest(state)
+    : deedFor(state, facts, { way: 'first', turn: null })
 }
 
-/** A late joiner takes a completed release after its drawn delay, uncounted. */
+/** A late joiner installs a completed release after its jitter delay and does not report. */
 function lateTurn({ facts, input, alarm }: Scene, run: Run | null): Turn {
   const { lottery, policy, bands } = facts.rollout
   const last = bands.list[bands.list.length - 1]
@@ -130,17 +130,17 @@ function lateTurn({ facts, input, alarm }: Scene, run: Run | null): Turn {
   }
 }
 
-/** Nothing to do: the conditions of the newest release say why. */
-function aboutNewest({ draft, releases, live, alarm }: Choice): Chosen {
+/** Waits, and explains why with the conditions of the newest release. */
+function waitOnNewest({ draft, releases, live, alarm }: Choice): Chosen {
   const facts = releases[releases.length - 1]
   const act: Act = { tag: 'wait', untilMs: null }
   if (facts === undefined) return { act, about: null, conditions: () => [] }
   const { memory, nowMs } = draft.input
   const behind = live !== null && live !== facts ? behindText(live.known, memory, nowMs) : null
   const run = draft.runOf(facts.hex)
-  const scene = { input: draft.input, facts, alarm }
+  const context = { input: draft.input, facts, alarm }
   const conditions = once(() =>
-    conditionsOf(answersOf(scene, { way: 'live', run, turn: null, behind }))
+    conditionsOf(answersOf(context, { way: 'live', run, turn: null, behind }))
   )
   return { act, about: facts.id, conditions }
 }

@@ -13,11 +13,11 @@ export interface Seen {
 }
 
 /**
- * The newest release of a channel that the fleet has completed, by the word of others alone: who
- * runs an older one is behind. While a release is on its way nobody is behind for waiting.
+ * The channel's newest release that the fleet has completed, based on published verdicts. A node on
+ * an older release is behind; one waiting for its turn in a rollout is not.
  */
-export function newestCompleted(seen: Seen, channel: string): CompletedRelease | null {
-  const { believed, pool, nowMs } = seen
+export function newestCompleted(input: Seen, channel: string): CompletedRelease | null {
+  const { believed, pool, nowMs } = input
   const isCompleted = (known: KnownRelease): boolean =>
     pool.verdicts(toHex(known.id)).tag === 'completed' || (pool.isOpen && isOld(known, nowMs))
   const found = admittedReleases(believed, channel).find(isCompleted)
@@ -32,7 +32,7 @@ export interface CompletedRelease {
   readonly seq: number
 }
 
-/** Open membership has no verdicts: issue date, least time of the plan, and a week (S46). */
+/** Open networks have no verdicts: assume completion a week after the earliest end (S46). */
 export function isOld({ body }: KnownRelease, nowMs: number): boolean {
   return nowMs >= body.head.issuedMs + leastMs(body.policy) + 7 * DAY
 }

@@ -18,49 +18,49 @@ import type { Run } from './memory.ts'
 import { viewOf } from './view.ts'
 
 /**
- * What this node should do and say now. Pure: the same input gives the same decision on every
- * machine, so `why` can show it and anybody can recompute it. Unknown, unreadable or too little
- * means wait. The caller journals `memory` before it acts or says anything.
+ * Decides what this node should do and publish now. The function is pure, so `why` can show the
+ * decision and anyone can reproduce it. Unknown, unreadable or insufficient input results in
+ * waiting. The caller must persist `memory` before acting or publishing.
  */
 export function decide(input: DecideInput): Decision {
   const alarm = new Alarm(input.nowMs)
   const releases = releasesOf(input.believed, input.self.channel)
-  const draft = new Draft(input)
-  const kept = rolloutsOf(input.believed)
-  // What is held may be short of its quorum for a moment, between a new trust and the signatures
-  // that carry the release over to it: who forgot that it is treated would never report (S91).
-  draft.prune((hex) => kept.has(hex) || input.believed.held.has(hex))
-  draft.noteAborts(releases)
-  const live = liveOf(draft.input, releases)
-  const scene = live === null ? null : { input: draft.input, facts: live, alarm }
-  if (scene !== null) stepLive(scene, draft)
-  noteCompleted(draft, releases)
-  const open = live !== null && statusOf(draft.input, live) === 'open' ? live : null
-  // whose clock is off would be believed by nobody, and its ages are wrong: it says nothing (S47)
+  const builder = new Draft(input)
+  const rollouts = rolloutsOf(input.believed)
+  // A release can briefly lose its quorum between a trust rotation and its new signatures. Keep its
+  // run, or a treated node would forget to report (S91).
+  builder.prune((hex) => rollouts.has(hex) || input.believed.held.has(hex))
+  builder.noteAborts(releases)
+  const live = liveOf(builder.input, releases)
+  const context = live === null ? null : { input: builder.input, facts: live, alarm }
+  if (context !== null) stepLive(context, builder)
+  recordCompletions(builder, releases)
+  const open = live !== null && statusOf(builder.input, live) === 'open' ? live : null
+  // Publish nothing with a skewed clock: peers would reject it and its ages are wrong (S47).
   if (!isClockOff(input.network.clockSkewMs)) {
-    for (const facts of releases) speak({ input: draft.input, facts, alarm }, draft)
+    for (const facts of releases) queueEvidence({ input: builder.input, facts, alarm }, builder)
     const newest = releases[releases.length - 1] ?? null
-    const census = takeCensus(draft.input, open, { alarm, newest })
-    draft.setCensus(census.memory)
-    draft.say(census.say)
-    const word = takeEraWord(draft.input, { alarm, newest })
-    draft.setEraWord(word.memory)
-    draft.say(word.say)
+    const census = takeCensus(builder.input, open, { alarm, newest })
+    builder.setCensus(census.memory)
+    builder.say(census.say)
+    const eraSignal = takeEraWord(builder.input, { alarm, newest })
+    builder.setEraWord(eraSignal.memory)
+    builder.say(eraSignal.say)
   }
-  const chosen = choose({ draft, releases, live: open, alarm })
-  const stands = releases.map((facts) => statusOf(draft.input, facts))
-  const queued = queuedBehind(draft.input, releases, open)
-  const view = once(() => viewOf(draft.input, live ?? lastOf(draft, releases), { alarm, queued }))
+  const chosen = choose({ draft: builder, releases, live: open, alarm })
+  const statuses = releases.map((facts) => statusOf(builder.input, facts))
+  const queued = queuedBehind(builder.input, releases, open)
+  const view = once(() => viewOf(builder.input, live ?? lastWithRun(builder, releases), { alarm, queued }))
   return {
-    memory: draft.memory,
+    memory: builder.memory,
     act: chosen.act.tag === 'wait' ? { tag: 'wait', untilMs: alarm.untilMs } : chosen.act,
     untilMs: alarm.untilMs,
-    // an abort is a quorum's: it stops a release like a halt, whatever the evidence said
-    halted: idsOf(releases.filter(({ aborted }, i) => stands[i] === 'halted' || aborted)),
-    completed: idsOf(releases.filter((_, i) => stands[i] === 'completed')),
-    say: draft.said,
+    // An abort stops a release like a halt, regardless of the evidence.
+    halted: idsOf(releases.filter(({ aborted }, i) => statuses[i] === 'halted' || aborted)),
+    completed: idsOf(releases.filter((_, i) => statuses[i] === 'completed')),
+    say: builder.said,
     about: chosen.about,
-    // sentences for people are made when they are read
+    // Computed lazily, because they are only needed for display.
     get conditions() {
       return chosen.conditions()
     },
@@ -74,57 +74,60 @@ function idsOf(releases: readonly ReleaseFacts[]): readonly Bytes[] {
   return releases.map(({ id }) => id)
 }
 
-/** The newest release with a run, for showing how the last rollout ended. */
-function lastOf(draft: Draft, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
-  return releases.findLast(({ hex }) => draft.runOf(hex) !== null) ?? null
+/** The newest release with a run, used to show how the last rollout ended. */
+function lastWithRun(builder: Draft, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
+  return releases.findLast(({ hex }) => builder.runOf(hex) !== null) ?? null
 }
 
-/** Moves the live rollout as far as it goes now, and says what is to be said about it. */
-function stepLive(scene: Scene, draft: Draft): void {
-  const { facts, input } = scene
+/** Advances the live rollout as far as currently possible. */
+function stepLive(context: Scene, builder: Draft): void {
+  const { facts, input } = context
   const { resume } = facts.rollout
-  const held = draft.runOf(facts.hex)
+  const stored = builder.runOf(facts.hex)
   const before =
-    held === null ? newRun(resume, input.nowMs) : resumed(scene, goOnAfterAbsence(scene, held))
-  const adopted = adopt(scene, before)
-  let run = adopted === before ? advance(scene, before) : adopted
+    stored === null ? newRun(resume, input.nowMs) : applyResume(context, goOnAfterAbsence(context, stored))
+  const adopted = adopt(context, before)
+  let run = adopted === before ? advance(context, before) : adopted
   if ((run.phase === 'halted' || run.phase === 'completed') && run.learnedMs === null) {
-    const haltStage = run.haltStage ?? haltStageOf(scene)
+    const haltStage = run.haltStage ?? haltStageOf(context)
     run = { ...run, learnedMs: input.nowMs, haltStage }
   }
-  draft.setRun(facts.hex, run)
+  builder.setRun(facts.hex, run)
 }
 
-/** A resume: new number, new reporters, E = 1. Undone: from the start; else from where it was. */
-function resumed(scene: Scene, run: Run): Run {
-  const { facts, input } = scene
+/**
+ * A resume resets the reporters and the evidence. The rollout restarts if it was rolled back, and
+ * otherwise continues at its current stage.
+ */
+function applyResume(context: Scene, run: Run): Run {
+  const { facts, input } = context
   const { resume } = facts.rollout
   if (run.resume === resume) return run
   const fresh = newRun(resume, input.nowMs)
-  const stage = run.phase === 'halted' && undoes(scene, run.haltStage ?? 1) ? 1 : run.stage
+  const stage = run.phase === 'halted' && undoes(context, run.haltStage ?? 1) ? 1 : run.stage
   if (facts.rollout.bands.small || stage <= 1) return fresh
   return { ...fresh, phase: 'filling', stage, saidStage: stage }
 }
 
-/** Completions learned from the majority get a time of their own, from which late joiners wait. */
-function noteCompleted(draft: Draft, releases: readonly ReleaseFacts[]): void {
+/** Records when a completion was learned from verdicts. A late joiner's delay starts then. */
+function recordCompletions(builder: Draft, releases: readonly ReleaseFacts[]): void {
   for (const facts of releases) {
-    if (facts.first || draft.runOf(facts.hex) !== null) continue
-    if (statusOf(draft.input, facts) !== 'completed' || !isNewer(draft.input, facts)) continue
-    const { nowMs } = draft.input
+    if (facts.first || builder.runOf(facts.hex) !== null) continue
+    if (statusOf(builder.input, facts) !== 'completed' || !isNewer(builder.input, facts)) continue
+    const { nowMs } = builder.input
     const run = newRun(facts.rollout.resume, nowMs)
-    draft.setRun(facts.hex, { ...run, phase: 'completed', away: true, learnedMs: nowMs })
+    builder.setRun(facts.hex, { ...run, phase: 'completed', away: true, learnedMs: nowMs })
   }
 }
 
-/** Outcomes of every rollout this node is enrolled in, and its verdicts. */
-function speak(scene: Scene, draft: Draft): void {
-  const held = draft.runOf(scene.facts.hex)
-  if (held === null || held.resume !== scene.facts.rollout.resume) return
-  const shadowed = sayShadow(scene, held)
-  draft.say(shadowed.say)
-  const told = report(scene, shadowed.run)
-  const judged = verdict(scene, told.run)
-  draft.say([...told.say, ...judged.say])
-  draft.setRun(scene.facts.hex, judged.run)
+/** Queues this node's due shadow result, outcomes and verdict for one release. */
+function queueEvidence(context: Scene, builder: Draft): void {
+  const stored = builder.runOf(context.facts.hex)
+  if (stored === null || stored.resume !== context.facts.rollout.resume) return
+  const shadowed = sayShadow(context, stored)
+  builder.say(shadowed.say)
+  const outcomes = report(context, shadowed.run)
+  const verdicts = verdict(context, outcomes.run)
+  builder.say([...outcomes.say, ...verdicts.say])
+  builder.setRun(context.facts.hex, verdicts.run)
 }

@@ -1,18 +1,19 @@
+/** The result types of `decide`. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { Code } from '../../base/codes.ts'
 import type { Reading } from '../../crowd/sets/verdicts.ts'
 import type { EvidenceDraft } from '../../records/evidence/evidence.ts'
 import type { Phase, RolloutMemory } from './memory.ts'
 
-/** What the node does next. */
+/** The node's next action. */
 export type Act =
   | { readonly tag: 'wait'; readonly untilMs: number | null }
   | { readonly tag: 'fetch'; readonly release: Bytes }
-  /** Try it beside what runs, and report; nothing is cut over. */
+  /** Run the release in a shadow and report the result, without a cutover. */
   | { readonly tag: 'shadow'; readonly release: Bytes }
-  /** Start what runs anew, as a control of the release. */
+  /** Restart the running version, as a control for the release. */
   | { readonly tag: 'restart'; readonly release: Bytes }
-  /** `first`: nothing is installed, own checks only, in no arm. */
+  /** `first` marks a first install, which uses local checks only and joins no arm. */
   | { readonly tag: 'upgrade'; readonly release: Bytes; readonly first: boolean }
   | {
       readonly tag: 'undo'
@@ -21,7 +22,7 @@ export type Act =
       readonly why: 'halted' | 'aborted'
     }
 
-/** Names of the conditions in the fixed order in which `why` shows them. */
+/** Condition ids in the order in which `why` lists them. */
 export const conditionOrder = [
   'trust',
   'signatures',
@@ -62,58 +63,58 @@ export const conditionOrder = [
 
 export type ConditionId = (typeof conditionOrder)[number]
 
-/** One line of `why`: met, not met, or not reached yet. */
+/** One line of `why`. `ok` is null if the condition was not evaluated. */
 export interface Condition {
   readonly id: ConditionId
   readonly ok: boolean | null
   readonly text: string
   readonly have?: number
   readonly need?: number
-  /** Of an unmet one, where its id alone does not say it. */
+  /** The error code of an unmet condition, if its id does not imply one. */
   readonly code?: Code
 }
 
-/** Where a rollout is, for status and watch. */
+/** Rollout progress as shown by `status` and `watch`. */
 export interface RolloutView {
   readonly release: Bytes | null
   readonly resume: number
   readonly phase: Phase | 'none'
   readonly stage: number
   readonly stages: number
-  /** Share of the fleet that the stage reaches, in ppm; plan small: of members on the release. */
+  /** Share of the fleet the stage reaches, in ppm. In a small plan, the share already treated. */
   readonly widthPpm: number
   readonly small: boolean
   readonly treated: number
   readonly controls: number
-  /** Treated and controls that failed. */
+  /** Number of failed treated nodes. */
   readonly failures: number
   readonly controlsFailed: number
   readonly good: number
   /** Nodes with a census at most three hours old. */
   readonly members: number
-  /** Evidence value E of "worse than tolerated"; 1 says nothing, 100 halts. */
+  /** E-value for "worse than tolerated": 1 is no evidence, 100 halts by default. */
   readonly e: number
   readonly reading: Reading
   readonly reasons: readonly string[]
-  /** Releases that wait behind this one. */
+  /** Releases queued behind this one. */
   readonly queued: readonly Bytes[]
 }
 
 export interface Decision {
   readonly memory: RolloutMemory
   readonly act: Act
-  /** When to ask again at the latest, whatever `act` is; null: only at an event. */
+  /** The latest time to decide again, for any action. Null: only after an event. */
   readonly untilMs: number | null
-  /** Releases that nobody may start: halted by the fleet or aborted. */
+  /** Releases that must not be started: halted by the fleet or aborted. */
   readonly halted: readonly Bytes[]
   /** Releases whose rollout is completed in the fleet. */
   readonly completed: readonly Bytes[]
-  /** To be signed, put into the own pool and published; each once per memory. */
+  /** Evidence to sign, add to the local pool and publish. `memory` prevents duplicates. */
   readonly say: readonly EvidenceDraft[]
-  /** Release that the conditions are about, or null. */
+  /** The release that `conditions` describes, or null. */
   readonly about: Bytes | null
-  /** Made when first read, from the evidence of that moment: read it before the next event. */
+  /** Computed on first access from the live pool, so read it before the next event. */
   readonly conditions: readonly Condition[]
-  /** As `conditions`. */
+  /** Computed lazily, like `conditions`. */
   readonly view: RolloutView
 }

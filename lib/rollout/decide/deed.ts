@@ -1,3 +1,4 @@
+/** Determines the next step towards installing one release. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { prefetchMs } from '../../crowd/draws.ts'
 import type { Alarm, Scene } from '../stages/scene.ts'
@@ -18,7 +19,7 @@ import { once } from './once.ts'
 import { isOpenTo } from './operator.ts'
 import { isNewer, statusOf } from './queue.ts'
 
-/** What a choice is made from: the decision so far, and the channel. */
+/** The decision so far and the channel's releases. */
 export interface Choice {
   readonly draft: Draft
   readonly releases: readonly ReleaseFacts[]
@@ -29,31 +30,31 @@ export interface Choice {
 export interface Chosen {
   readonly act: Act
   readonly about: Bytes | null
-  /** Made when first asked for: most decisions are "not yet", and nobody asks them why. */
+  /** Lazy, because most decisions are to wait and are never displayed. */
   readonly conditions: () => readonly Condition[]
 }
 
-/** What a release lets this node do now, and what it is asked for, before that is put in order. */
+/** An action together with the condition results it is based on. */
 export interface Deed extends Chosen {
   readonly answers: () => Answers
 }
 
-/** The deed that brings this release nearer: fetch, switch, or wait. */
+/** Returns the next action for a release: fetch, shadow, upgrade or wait. */
 export function deedFor(
   { draft, alarm }: Choice,
   facts: ReleaseFacts,
-  it: {
+  options: {
     readonly way: Way
     readonly turn: Turn | null
-    /** Its turn to try it in a shadow, before anybody cuts over. */
+    /** It is this node's turn to run a shadow, before any node cuts over. */
     readonly shadows?: boolean
   }
 ): Deed {
-  const { way, turn, shadows = false } = it
+  const { way, turn, shadows = false } = options
   const { input } = draft
   const run = draft.runOf(facts.hex)
-  const scene = { input, facts, alarm }
-  const answers = once(() => answersOf(scene, { way, run, turn, behind: null }))
+  const context = { input, facts, alarm }
+  const answers = once(() => answersOf(context, { way, run, turn, behind: null }))
   const conditions = once(() => conditionsOf(answers()))
   const act: Act = { tag: 'wait', untilMs: null }
   const wait: Deed = { about: facts.id, answers, conditions, act }
@@ -62,16 +63,16 @@ export function deedFor(
   if (busy !== null) return wait
   const isStaged = staged !== null && equal(staged, facts.id)
   if (!isStaged) {
-    // who may take it at all fetches ahead of its turn, at a drawn moment
+    // Eligible nodes prefetch ahead of their turn, after a per-node delay.
     const isNotify = input.self.level === 'notify' || facts.rollout.policy.how.level === 'notify'
-    if (isNotify || !(isTurn || prefetches(scene, run))) return wait
-    // a hold is about what runs; one that is skipped or not pinned is not wanted at all
-    const fetches = isOpenTo(input, facts) && isMet(answers(), beforeTurn)
-    return fetches ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
+    if (isNotify || !(isTurn || shouldPrefetch(context, run))) return wait
+    // A hold still allows the download; a skip or a pin to another release does not.
+    const mayFetch = isOpenTo(input, facts) && isMet(answers(), ignoredForFetch)
+    return mayFetch ? { ...wait, act: { tag: 'fetch', release: facts.id } } : wait
   }
   if (shadows) {
-    const isFree = isMet(answers(), beforeShadow) && !hasShadowed(scene)
-    return isFree ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
+    const mayShadow = isMet(answers(), ignoredForShadow) && !hasShadowed(context)
+    return mayShadow ? { ...wait, act: { tag: 'shadow', release: facts.id } } : wait
   }
   if (!isTurn || !isMet(answers(), [])) return wait
   const { treatment } = input.node
@@ -80,13 +81,13 @@ export function deedFor(
     treatment.state === 'failed' &&
     treatment.resume === facts.rollout.resume &&
     equal(treatment.release, facts.id)
-  // an own failure is final here, but for the one retry that a plan may grant
+  // A local failure is final, except for the single retry a plan may grant.
   if (hasFailed && way === 'live' && (run === null || !awaitsRetry(run))) return wait
   return { ...wait, act: { tag: 'upgrade', release: facts.id, first: way === 'first' } }
 }
 
-/** A shadow cuts nothing over: it needs no place in a stage, and no delay. */
-const beforeShadow = ['weight', 'place', 'shadow', 'gate', 'jitter'] as const
+/** Conditions that do not apply to a shadow, since it involves no cutover. */
+const ignoredForShadow = ['weight', 'place', 'shadow', 'gate', 'jitter'] as const
 
 function hasShadowed({ input, facts }: Scene): boolean {
   const { shadowed = null } = input.node
@@ -94,8 +95,8 @@ function hasShadowed({ input, facts }: Scene): boolean {
   return equal(shadowed.release, facts.id)
 }
 
-/** What need not be met yet for the bytes to be fetched. */
-const beforeTurn = [
+/** Conditions that do not apply to a download. */
+const ignoredForFetch = [
   'votes',
   'endorsement',
   'weight',
@@ -110,14 +111,14 @@ const beforeTurn = [
   'window'
 ] as const
 
-function prefetches({ input, facts, alarm }: Scene, run: Run | null): boolean {
-  // One tree lies ready at a time. While that is a completed release whose delay is not over, bytes
-  // for later would take its place, and it theirs again, until the later one had its turn.
-  const lies = releasesOf(input.believed, input.self.channel).find(
+function shouldPrefetch({ input, facts, alarm }: Scene, run: Run | null): boolean {
+  // Only one tree is staged at a time. If it is a completed release still waiting out its delay, a
+  // prefetch would make the two releases evict each other repeatedly.
+  const staged = releasesOf(input.believed, input.self.channel).find(
     ({ id }) => input.node.staged !== null && equal(id, input.node.staged)
   )
-  const isLate = lies !== undefined && statusOf(input, lies) === 'completed'
-  if (isLate && lies !== facts && isNewer(input, lies)) return false
+  const isLate = staged !== undefined && statusOf(input, staged) === 'completed'
+  if (isLate && staged !== facts && isNewer(input, staged)) return false
   if (run === null) return true
   const { plan } = facts.rollout.policy
   return alarm.reached(run.seenMs + prefetchMs(facts.id, input.self.nodeKey, plan.prefetchMs))

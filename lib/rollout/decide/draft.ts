@@ -3,10 +3,10 @@ import type { ReleaseFacts } from './facts.ts'
 import type { DecideInput } from './input.ts'
 import type { EraWordMemory, RolloutMemory, Run } from './memory.ts'
 
-/** The decision in the making: memory that is replaced only where something changed. */
+/** Collects a decision's evidence and memory updates. Unchanged memory keeps its identity. */
 export class Draft {
   #input: DecideInput
-  readonly #said: EvidenceDraft[] = []
+  readonly #evidence: EvidenceDraft[] = []
 
   constructor(input: DecideInput) {
     this.#input = input
@@ -21,11 +21,11 @@ export class Draft {
   }
 
   get said(): readonly EvidenceDraft[] {
-    return this.#said
+    return this.#evidence
   }
 
   say(drafts: readonly EvidenceDraft[]): void {
-    this.#said.push(...drafts)
+    this.#evidence.push(...drafts)
   }
 
   runOf(hex: string): Run | null {
@@ -45,17 +45,17 @@ export class Draft {
     if (eraWord !== (this.memory.eraWord ?? null)) this.#replace({ eraWord })
   }
 
-  /** An abort counts from when it was learned; a lifted one is forgotten. */
+  /** Records when each abort was first seen, and forgets lifted aborts. */
   noteAborts(releases: readonly ReleaseFacts[]): void {
     for (const { hex, aborted } of releases) {
-      const held = this.memory.aborted[hex]
-      if (aborted === (held !== undefined)) continue
+      const abortedMs = this.memory.aborted[hex]
+      if (aborted === (abortedMs !== undefined)) continue
       const { [hex]: _, ...rest } = this.memory.aborted
       this.#replace({ aborted: aborted ? { ...rest, [hex]: this.#input.nowMs } : rest })
     }
   }
 
-  /** Runs of releases that are no longer kept are over; the memory stays as small as they are. */
+  /** Drops the runs of releases that are no longer retained, which bounds the memory's size. */
   prune(isKept: (hex: string) => boolean): void {
     const { runs } = this.memory
     if (Object.keys(runs).every(isKept)) return
@@ -63,7 +63,7 @@ export class Draft {
     this.#replace({ runs: Object.fromEntries(kept) })
   }
 
-  #replace(part: Partial<RolloutMemory>): void {
-    this.#input = { ...this.#input, memory: { ...this.memory, ...part } }
+  #replace(changes: Partial<RolloutMemory>): void {
+    this.#input = { ...this.#input, memory: { ...this.memory, ...changes } }
   }
 }

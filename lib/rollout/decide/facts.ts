@@ -1,3 +1,4 @@
+/** Derives the facts about each release that follow from the trust state alone. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { isOtaError } from '../../base/errors.ts'
 import { PPM } from '../../base/units.ts'
@@ -8,7 +9,7 @@ import { admittedReleases, compareOrder, equalNumbers } from '../../trust/belief
 import { permission, refusals, widenedTo, type Permission } from '../../trust/views/permission.ts'
 import { checkPolicy } from '../plan/policy.ts'
 
-/** What signers say of one release, admitted or short of its quorum. */
+/** A release's signatures and controls, whether or not it has a quorum. */
 export interface Judged {
   readonly hex: string
   readonly id: Bytes
@@ -17,76 +18,76 @@ export interface Judged {
   readonly admitted: boolean
   readonly aborted: boolean
   readonly paused: boolean
-  /** The release whose floor this one lies below. */
+  /** The release that sets a floor above this one, or null. */
   readonly floor: Bytes | null
   readonly equals: number
 }
 
-/** What belief alone says of an admitted release; the same for every node of the channel. */
+/** Facts about an admitted release. They are the same on every node of the channel. */
 export interface ReleaseFacts extends Judged {
   readonly rollout: Rollout
-  /** Entry that a quorum widened to, within the signed list; 0 none (S66). */
+  /** The stage that a quorum widened to, or 0 (S66). */
   readonly widenTo: number
-  /** A newer admitted release ended this one where it is. */
+  /** A newer admitted release supersedes or fixes this one, which ends its rollout. */
   readonly superseded: boolean
-  /** No earlier release of the channel is known: nothing to be compared with. */
+  /** The channel has no earlier release to compare with. */
   readonly first: boolean
-  /** Why the policy cannot be followed; then everybody holds (S57). */
+  /** Why the policy is invalid, or null. An invalid policy holds the release (S57). */
   readonly invalid: string | null
 }
 
-/** Releases of a channel, oldest first. Kept beside the belief it follows from. */
+/** The channel's admitted releases, oldest first. Cached per trust state. */
 export function releasesOf(believed: Believed, channel: string): readonly ReleaseFacts[] {
-  const byChannel = memo.get(believed) ?? new Map<string, readonly ReleaseFacts[]>()
-  memo.set(believed, byChannel)
-  const held = byChannel.get(channel)
-  if (held !== undefined) return held
+  const byChannel = cache.get(believed) ?? new Map<string, readonly ReleaseFacts[]>()
+  cache.set(believed, byChannel)
+  const cached = byChannel.get(channel)
+  if (cached !== undefined) return cached
   const newest = admittedReleases(believed, channel)
-  const out = newest
-    .map((known) => factsOf(believed, known, newest))
+  const releases = newest
+    .map((known) => buildFacts(believed, known, newest))
     .toSorted((a, b) => compareOrder(a.known.body, b.known.body) || (a.hex < b.hex ? -1 : 1))
-  byChannel.set(channel, out)
-  return out
+  byChannel.set(channel, releases)
+  return releases
 }
 
-const memo = new WeakMap<Believed, Map<string, readonly ReleaseFacts[]>>()
+const cache = new WeakMap<Believed, Map<string, readonly ReleaseFacts[]>>()
 
-function factsOf(
+function buildFacts(
   believed: Believed,
   known: KnownRelease,
   all: readonly KnownRelease[]
 ): ReleaseFacts {
-  const judged = judge(believed, known, true)
-  const { hex } = judged
+  const authorization = buildAuthorization(believed, known, true)
+  const { hex } = authorization
   const rollout = rolloutsOf(believed).get(hex)
   if (rollout === undefined) throw new Error(`release ${hex} is admitted and has no rollout`)
   const widened = widenedTo(believed, known.id) ?? 0
-  const names = (id: Bytes | null) => id !== null && toHex(id) === hex
+  const isThisRelease = (id: Bytes | null) => id !== null && toHex(id) === hex
   return {
-    ...judged,
+    ...authorization,
     rollout,
-    // S66: a widen past the signed list is void
+    // Ignore a widen beyond the signed stages (S66).
     widenTo: widened <= rollout.bands.list.length ? widened : 0,
     superseded: all.some(
       ({ body }) =>
-        compareOrder(body, known.body) > 0 && (names(body.supersedes) || names(body.fixes))
+        compareOrder(body, known.body) > 0 && (isThisRelease(body.supersedes) || isThisRelease(body.fixes))
     ),
     first: !all.some(({ body }) => compareOrder(body, known.body) < 0),
-    invalid: whyInvalid(rollout)
+    invalid: findPolicyError(rollout)
   }
 }
 
-/** A release as signers stand to it now, also one that is not admitted any more (S6, S19). */
+/** The current authorization of a release, even one that is no longer admitted (S6, S19). */
 export function judgedOf(believed: Believed, known: KnownRelease): Judged {
   const admitted = admittedReleases(believed, known.body.channel)
-  return judge(
+  return buildAuthorization(
     believed,
     known,
     admitted.some(({ id }) => equal(id, known.id))
   )
 }
 
-function judge(believed: Believed, known: KnownRelease, admitted: boolean): Judged {
+function buildAuthorization(believed: Believed, known: KnownRelease, admitted: boolean): Judged {
   const { aborted, paused, floor } = refusals(believed, known.id)
   return {
     hex: toHex(known.id),
@@ -101,7 +102,7 @@ function judge(believed: Believed, known: KnownRelease, admitted: boolean): Judg
   }
 }
 
-function whyInvalid({ policy, known }: Rollout): string | null {
+function findPolicyError({ policy, known }: Rollout): string | null {
   try {
     checkPolicy(policy, known.body.kind)
   } catch (error) {

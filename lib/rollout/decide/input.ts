@@ -1,3 +1,4 @@
+/** The input types of `decide`. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
 import type { Cause } from '../../records/evidence/evidence.ts'
@@ -6,9 +7,9 @@ import type { Labels } from '../plan/selector.ts'
 import type { RolloutMemory } from './memory.ts'
 import type { Wishes } from './operator.ts'
 
-/** Everything a decision follows from. Nothing else is read, so anybody can recompute it. */
+/** The complete input of a decision. Nothing else is read, so decisions are reproducible. */
 export interface DecideInput {
-  /** The machine's clock, not below the newest quorum-signed date, in ms; read once per step. */
+  /** Unix ms, read once per step. Never earlier than the newest quorum-signed date. */
   readonly nowMs: number
   readonly believed: Believed
   readonly pool: PoolView
@@ -18,11 +19,11 @@ export interface DecideInput {
   readonly memory: RolloutMemory
 }
 
-/** Who this node is and what its operator wants. */
+/** The node's identity and operator settings. */
 export interface SelfFacts {
   /** The reporting key. */
   readonly nodeKey: Bytes
-  /** It may report: it has a slot (enrolled membership) or a key (open), and runs an app. */
+  /** Whether the node may report: it runs an app and has a slot (or, if open, a key). */
   readonly member: boolean
   readonly platform: string
   readonly channel: string
@@ -32,92 +33,91 @@ export interface SelfFacts {
   readonly hold: boolean
   readonly pinned: Bytes | null
   readonly skipped: readonly Bytes[]
-  /** Releases the operator said `apply` to. */
+  /** Releases the operator approved with `apply`. */
   readonly applied: readonly Bytes[]
-  /** `apply --now`: place, jitter and bake are skipped, and the node reports nothing about it. */
+  /** Releases given to `apply --now`. They skip stage, jitter and bake, and are not reported. */
   readonly appliedNow?: readonly Bytes[]
-  /** It does not restart what it runs for a comparison, whatever a plan asks. */
+  /** The node opts out of control restarts, even if the plan asks for them. */
   readonly refusesRestart?: boolean
-  /** What the operator calls this node, for selectors; labels of its invite go before. */
+  /** Operator-defined labels for selectors. The invite's labels take precedence. */
   readonly labels?: Labels
-  /** Version of the daemon, for `requires.daemon`; absent: such a release is held. */
+  /** Daemon version. If absent, releases with `requires.daemon` are held. */
   readonly daemon?: string
-  /** Organisations that must attest at least, whatever trust and policy ask for; absent: 0. */
+  /** The operator's minimum number of attesting organisations. Defaults to 0. */
   readonly attest?: number
   readonly wishes?: Wishes
-  /** Hours since the last census for which it was there; absent: it never went away. */
+  /** Hours since the last census at which the node was online. Defaults to 0. */
   readonly absentFor?: number
-  /** Absent: no era is known. */
+  /** Absent if no era is known. */
   readonly eras?: EraFacts
 }
 
-/** Eras as far as they concern a decision. */
 export interface EraFacts {
-  /** Bits of those that the running release supports, and of those it says are locked in. */
+  /** Census bits for the eras the running release supports and those considered locked in. */
   readonly bits: number
-  /** One is announced or dated, and the fleet is asked who supports it. */
+  /** An era is announced or dated, so nodes report whether they support it. */
   readonly ahead: boolean
-  /** Names of those in force. */
+  /** Names of the active eras. */
   readonly active: readonly string[]
-  /** When the next one begins that the running release supports, unix ms; null: not in sight. */
+  /** Start of the next era that the running release supports, in unix ms, if known. */
   readonly nextMs: number | null
 }
 
-/** What the machine runs and is busy with. */
+/** The state of the local installation. */
 export interface NodeFacts {
   readonly running: Bytes | null
-  /** Schema of the state in use; null: there is none; absent: nobody says. */
+  /** Schema of the app's state. Null if there is no state, absent if unknown. */
   readonly schema?: number | null
   readonly previous: Bytes | null
   readonly quarantine: readonly Quarantined[]
-  /** The release whose tree lies ready. */
+  /** The release whose tree is unpacked and ready. */
   readonly staged: Bytes | null
-  /** The release of the operation under way, past waiting. */
+  /** The release being installed, once the operation is past `waiting`. */
   readonly busy: Bytes | null
   readonly treatment: Treatment | null
-  /** What the last shadow of a release found here; absent: none came to its end. */
+  /** The result of the last finished shadow, if any. */
   readonly shadowed?: Shadowed | null
-  /** The last restart that a plan asked of this node as a control; absent: there was none. */
+  /** The last control restart, if any. */
   readonly restarted?: Restarted | null
-  /** How what runs fares by itself; null: a hand-over or a trial is under way, which tells more. */
+  /** Health of the running version. Null during a handover or trial, whose result applies. */
   readonly health?: Health | null
-  /** What the metrics of the policy say here, in their order. */
+  /** Local values of the policy's metrics, in policy order. */
   readonly metrics?: Measured | null
 }
 
-/** What runs was started anew, so that a control has gone through what treated nodes have. */
+/** A restart of the running version, which gives a control the same disruption as an upgrade. */
 export interface Restarted {
-  /** When it was in charge again, or failed to be, or was given up, unix ms. */
+  /** When the restart succeeded, failed or was abandoned, in unix ms. */
   readonly atMs: number
-  /** `kept`: it goes on as it was, and the reason is none of its own. */
+  /** `kept`: the old process kept running, for a reason unrelated to the release. */
   readonly state: 'running' | 'failed' | 'kept'
   readonly cause: Cause
 }
 
-/** What is seen of the version that runs while nobody changes it, in either arm. */
+/** Steady-state health of the running version, in either arm. */
 export interface Health {
-  /** Its last exit, where the last ones were a crash loop, unix ms; null: they were none. */
+  /** Time of the last exit if it was part of a crash loop, in unix ms; otherwise null. */
   readonly loopedMs: number | null
-  /** It is not well now, and has not been for as long as its release allows. */
+  /** The app has been unhealthy for longer than its release allows. */
   readonly isBad: boolean
 }
 
-/** A release tried beside what runs, in a turn that was for that alone. */
+/** The result of a shadow run that was not part of an upgrade. */
 export interface Shadowed {
   readonly release: Bytes
   readonly resume: number
-  /** `unable`: this machine has no way to look, which is no pass. */
+  /** `unable`: this host cannot run shadows. It does not count as a pass. */
   readonly result: 'ok' | 'fail' | 'unable'
   readonly cause: Cause
 }
 
-/** Own figures of this node for the metrics of a policy. */
+/** This node's measurements for the metrics of a policy. */
 export interface Measured {
-  /** Bit j: metric j has enough readings from before. */
+  /** Bit j is set if metric j has enough baseline readings. */
   readonly before: number
   /**
-   * Bucket of ln(after / before), larger is worse; null: readings before and none after; undefined:
-   * nobody knows.
+   * Bucket of ln(after / before) per metric; larger is worse. Null if readings stopped after the
+   * change, undefined if there is no data.
    */
   readonly buckets: readonly (number | null | undefined)[]
 }
@@ -126,13 +126,13 @@ export interface Quarantined {
   readonly release: Bytes
   readonly why: 'host' | 'own' | 'fleet'
   readonly retryAtMs: number | null
-  /** How often the machine was to blame; absent: nobody counts. */
+  /** Number of failures caused by the host, if tracked. */
   readonly tries?: number
   /** This machine cannot build the release from its source. */
   readonly cannotBuild?: boolean
 }
 
-/** The switch to a release as the node's journal tells it. */
+/** An upgrade as recorded in the node's journal. */
 export interface Treatment {
   readonly release: Bytes
   readonly resume: number
@@ -140,15 +140,15 @@ export interface Treatment {
   readonly startedMs: number
   readonly state: 'running' | 'failed'
   readonly cause: Cause
-  /** Failed attempts so far; reasons of class `host` are none. */
+  /** Failed attempts so far, excluding those caused by the host. */
   readonly tries: number
 }
 
 export interface NetworkFacts {
   readonly peers: number
-  /** Two rounds with two different peers since `sinceMs` (unix ms). */
+  /** Whether anti-entropy rounds with two different peers finished since `sinceMs` (unix ms). */
   readonly settledSince: (sinceMs: number) => boolean
-  /** Share of the drawn reports that is held, as peers list them, in ppm. */
+  /** Share of the reports listed by peers that this node has, in ppm. */
   readonly coverage: (release: Bytes, resume: number) => number
   readonly clockSkewMs: number | null
   /** Enough sources agree on the newest trust; true at once with a checkpoint. */

@@ -1,3 +1,4 @@
+/** The on-disk JSON format of `RolloutMemory`. */
 import type { Metric } from '../../records/evidence/evidence.ts'
 import * as json from '../../records/json-format.ts'
 import type { Treatment } from './input.ts'

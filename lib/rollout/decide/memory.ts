@@ -1,8 +1,9 @@
+/** The rollout state that a node persists between decisions. */
 import type { Arm } from '../../crowd/bands.ts'
 import type { Cause, Metric } from '../../records/evidence/evidence.ts'
 import type { Quiet } from '../say/absence.ts'
 
-/** Where a rollout stands, as far as this node sees. */
+/** The phase of a rollout as seen by this node. */
 export type Phase =
   | 'waiting'
   | 'shadow'
@@ -21,36 +22,36 @@ export interface Mine {
   readonly stage: number
   readonly stratum: number
   readonly enrolMs: number
-  /** It is one of the reporters that were drawn. */
+  /** The node was drawn as a reporter and publishes its outcomes. */
   readonly speaks: boolean
-  /** Sequence number of its last statement; 0 after the enrolment. */
+  /** Sequence number of the last outcome; 0 right after enrolling. */
   readonly seq: number
-  /** It failed, or left its arm: nothing more is said. */
+  /** No further outcomes follow, for example after a failure or after leaving the arm. */
   readonly over: boolean
-  /** A control that first starts anew what it runs; its age counts from then, here once known. */
+  /** The node is a control that restarts first. Its age then counts from `sinceMs`. */
   readonly restarts?: true
   readonly sinceMs?: number
-  /** It keeps what it would say: a hold may call up twice as many reporters. */
+  /** A reserve reporter records outcomes but publishes them only if a hold calls it up. */
   readonly reserve?: boolean
-  /** Metrics with data from before the enrolment, and what was measured at the end of the bake. */
+  /** Bit mask of the metrics with baseline data. `metrics` has their values after the bake. */
   readonly dataMask?: number
   readonly metrics?: readonly Metric[]
-  /** How it failed, while that is kept and not said. */
+  /** A reserve reporter's unpublished failure. */
   readonly failed?: { readonly cause: Cause; readonly tries: number }
 }
 
-/** Since when a rollout stands still here. */
+/** A period in which the rollout's stages do not advance. */
 export interface Stood {
   readonly sinceMs: number
-  /** People stopped it: afterwards the stage bakes from zero, it does not go on where it was. */
+  /** Caused by a brake or pause. The bake then restarts instead of continuing. */
   readonly byPeople: boolean
 }
 
-/** What this node knows of one rollout under one resume number. */
+/** This node's state for one rollout and resume number. */
 export interface Run {
   readonly resume: number
   readonly phase: Phase
-  /** Entry of the plan that is filling or baking, from 1; 0 before. */
+  /** The current stage, starting at 1; 0 before the first. */
   readonly stage: number
   readonly seenMs: number
   /** Local start of the stage; jitter counts from it. */
@@ -58,73 +59,73 @@ export interface Run {
   readonly bakeMs: number | null
   readonly bakeTimes: 1 | 2
   readonly enrolledAtBake: number
-  /** The evidence holds: entered at its bound, left below a third of it. */
+  /** The evidence reached the hold threshold. Cleared when it falls below a third of that. */
   readonly held: boolean
   readonly heldSinceMs: number | null
-  /** The rollout stands still, by a brake, a pause, or because nothing fresh is heard. */
+  /** Set while the rollout is suspended, such as by a brake, a pause or stale beacons. */
   readonly stood?: Stood | null
-  /** End of the last brake or pause in this stage: from there it bakes again. */
+  /** End of the last brake or pause in this stage. The bake restarts from there. */
   readonly lapsedMs?: number | null
-  /** Open membership: when the evidence first held this release; it does so for a day in all. */
+  /** Open membership: when evidence first held the release. The hold ends after `openHold`. */
   readonly openHeldMs?: number
-  /** Nobody could shadow: the first node goes alone. */
+  /** No shadow passed, so a single node upgrades first. */
   readonly solo: boolean
-  /** No shadow passed before the first stage opened; that stays true of the rollout. */
+  /** The first stage opened without a passed shadow. Never cleared. */
   readonly unchecked?: boolean
-  /** What this node found in its own shadow is said, or was not asked for any more. */
+  /** This node's shadow result was published or is no longer needed. */
   readonly toldShadow?: boolean
-  /** It was away: follows the majority, is counted nowhere. */
+  /** The node missed part of the rollout. It follows the majority and does not report. */
   readonly away: boolean
   readonly crossedMs: number | null
   readonly haltStage: number | null
-  /** When the halt or abort was learned; the take-back counts from it. */
+  /** When the end of the rollout was learned. The rollback delay counts from it. */
   readonly learnedMs: number | null
   readonly mine: readonly Mine[]
-  /** Largest stage a verdict was said for, and the last word. */
+  /** The highest stage that this node gave a verdict for. */
   readonly saidStage: number
   readonly saidWord: 'none' | 'widen-to' | 'halted' | 'completed'
-  /** Plan small: since when this node finds itself next; since when others were first in order. */
+  /** Small plan: since when this node has been next. `front` has the same for other nodes. */
   readonly nextMs: number | null
   readonly front: Readonly<Record<string, number>>
   readonly late: readonly string[]
-  /** Plan small: deadlines are doubled after a stall without a failure. */
+  /** Small plan: deadlines are doubled after a stall without a failure. */
   readonly doubled: boolean
-  /** Reporters of the stage are called up: it has held for one bake. */
+  /** Reserve reporters are called up because the stage has been held for one bake. */
   readonly calledUp?: boolean
-  /** A failed try that waits for its one retry. */
+  /** Time of the failed attempt that awaits its single retry. */
   readonly failedMs: number | null
   readonly failedTries: number
 }
 
-/** Plain JSON, journaled whenever it changes; the same object is returned while nothing does. */
+/** Persisted whenever it changes. An unchanged memory keeps its object identity. */
 export interface RolloutMemory {
   readonly v: 1
-  /** By the hex of the release id. */
+  /** Keyed by hex release id. */
   readonly runs: Readonly<Record<string, Run>>
   readonly census: CensusMemory | null
-  /** Releases whose abort was learned, with the time. */
+  /** When each abort was learned, keyed by hex release id. */
   readonly aborted: Readonly<Record<string, number>>
-  /** The last word about eras; null or absent: none is ahead. */
+  /** State of the era census. Null or absent if no era is upcoming. */
   readonly eraWord?: EraWordMemory | null
 }
 
 export interface EraWordMemory {
-  /** Hex of the anchor, and the ten minutes it is for. */
+  /** The anchor in hex. `interval` numbers the ten-minute period. */
   readonly anchor: string
   readonly interval: number
   readonly dueMs: number
-  /** Anchors it was said for in this interval. */
+  /** Anchors already reported in this interval. */
   readonly told: readonly string[]
 }
 
 export interface CensusMemory extends Quiet {
-  /** Hex of the anchor, and the interval it was said in. */
+  /** The anchor in hex. `interval` numbers the hour. */
   readonly anchor: string
   readonly interval: number
-  /** A new anchor is answered after a drawn delay. */
+  /** When to publish: a per-node delay after the anchor or interval changed. */
   readonly dueMs: number
   readonly said: boolean
-  /** Anchors it was said for in this interval. */
+  /** Anchors already reported in this interval. */
   readonly told: readonly string[]
 }
 

@@ -1,41 +1,40 @@
 import type { Code } from '../../base/codes.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 
-/** What a release has for one platform. */
 export interface Offer {
-  /** Null: nothing that a node of this version installs. */
+  /** Null if the release has nothing this node can install. */
   readonly artifact: Artifact | null
   readonly text: string
   readonly code: Code | null
 }
 
 /**
- * The tree a release has for this platform, whole or nothing: wanted and has where there is none
- * (S49); where one of its components is missing here, none of the others is used (S51).
+ * Selects a release's artifact for a platform. If there is none, the text lists the available
+ * platforms (S49). If one component is missing for the platform, none is used (S51).
  */
 export function offerFor(artifacts: readonly Artifact[], platform: string): Offer {
   if (artifacts.length === 0) {
-    // S52: there is no signed tree that a build could be held against
-    const lacks = `${platform}, offered: a source alone, of which no tree is signed`
-    return { artifact: null, text: lacks, code: 'NOT_ELIGIBLE' }
+    // There is no signed tree to verify a build against (S52).
+    const reason = `${platform}, offered: a source alone, of which no tree is signed`
+    return { artifact: null, text: reason, code: 'NOT_ELIGIBLE' }
   }
-  const here = artifacts.filter((one) => one.platform === platform)
-  const offered = [...new Set(artifacts.map((one) => one.platform))].join(', ')
+  const matching = artifacts.filter((candidate) => candidate.platform === platform)
+  const offered = [...new Set(artifacts.map((candidate) => candidate.platform))].join(', ')
   const text = `${platform}, offered: ${offered}`
-  if (here.length === 0) return { artifact: null, text, code: 'NOT_ELIGIBLE' }
-  const all = [...new Set(artifacts.map(({ component }) => component))]
-  const missing = all.filter((name) => !here.some(({ component }) => component === name))
+  if (matching.length === 0) return { artifact: null, text, code: 'NOT_ELIGIBLE' }
+  const components = [...new Set(artifacts.map(({ component }) => component))]
+  const missing = components.filter((name) => !matching.some(({ component }) => component === name))
   if (missing.length > 0) {
-    const lacks = `${platform} lacks ${named(missing)} of ${named(all)}: nothing of it is used`
-    return { artifact: null, text: lacks, code: 'INCOMPLETE' }
+    const reason = `${platform} lacks ${formatComponents(missing)} of ${formatComponents(components)}: nothing of it is used`
+    return { artifact: null, text: reason, code: 'INCOMPLETE' }
   }
-  const artifact = here.find(({ component }) => component === '') ?? null
-  if (artifact !== null && all.length === 1) return { artifact, text, code: null }
-  const several = `it has ${named(all)}, this version installs releases of one unnamed component`
+  const artifact = matching.find(({ component }) => component === '') ?? null
+  if (artifact !== null && components.length === 1) return { artifact, text, code: null }
+  const several = `it has ${formatComponents(components)}, this version installs releases of one unnamed component`
   return { artifact: null, text: several, code: 'NOT_ELIGIBLE' }
 }
 
-function named(components: readonly string[]): string {
+function formatComponents(components: readonly string[]): string {
   const names = components.map((name) => (name === '' ? '(unnamed)' : name))
   return `${components.length === 1 ? 'component' : 'components'} ${names.join(', ')}`
 }

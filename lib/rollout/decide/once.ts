@@ -1,5 +1,5 @@
-/** The value of `make`, made at most once. */
-export function once<T>(make: () => T): () => T {
-  let made: { readonly value: T } | null = null
-  return () => (made ??= { value: make() }).value
+/** Returns a function that calls `compute` on first use and caches the result. */
+export function once<T>(compute: () => T): () => T {
+  let cached: { readonly value: T } | null = null
+  return () => (cached ??= { value: compute() }).value
 }

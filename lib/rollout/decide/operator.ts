@@ -1,3 +1,4 @@
+/** The conditions that an operator controls: level, hold, pin, windows and consent. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { MINUTE } from '../../base/units.ts'
 import { jitterMs } from '../../crowd/draws.ts'
@@ -13,24 +14,24 @@ import type { Run } from './memory.ts'
 import { windowsAt, type WindowState, type ZoneOffset } from './windows.ts'
 import { missedBarrier } from './waypoints.ts'
 
-/** What the operator of a node wants beyond level, hold and pin; absent: nothing. */
+/** Operator settings other than level, hold and pin. */
 export interface Wishes {
   readonly windows: readonly Window[]
   readonly zone: ZoneOffset
-  /** Windows hold for urgent and critical releases as well. */
+  /** Windows also apply to urgent and critical releases. */
   readonly urgentWaits: boolean
   /** `apply --skip-window`. */
   readonly skipWindow: readonly Bytes[]
   readonly consent: 'none' | 'notify' | 'ask'
-  /** A random delay of this node, up to so much, where the release asks for less. */
+  /** Maximum of the node's own random delay, independent of the plan's jitter. */
   readonly jitterMs: number
-  /** Until when and why it is held, in words; "" where nothing was said. */
+  /** The hold's end and reason for display, or "". */
   readonly holdText: string
-  /** Releases whose demands this machine does not meet, with what is lacking. */
+  /** Releases whose requirements this host does not meet, with the reason. */
   readonly unfit: readonly { readonly release: Bytes; readonly text: string }[]
 }
 
-const noWishes: Wishes = {
+const defaultOperatorPolicy: Wishes = {
   windows: [],
   zone: () => 0,
   urgentWaits: false,
@@ -41,36 +42,36 @@ const noWishes: Wishes = {
   unfit: []
 }
 
-type Line = Omit<Condition, 'id'>
-type Answers = Partial<Record<ConditionId, Line>>
+type Result = Omit<Condition, 'id'>
+type Results = Partial<Record<ConditionId, Result>>
 
 const levels = ['notify', 'stage', 'auto'] as const
 const consents = ['none', 'notify', 'ask'] as const
 
-/** Conditions by which an operator says no; the stricter of release and operator holds. */
-export function operatorAnswers(scene: Scene, first: boolean): Answers {
-  const { input, facts } = scene
+/** Evaluates the conditions. The stricter of the release and operator settings applies. */
+export function operatorAnswers(context: Scene, first: boolean): Results {
+  const { input, facts } = context
   const { self } = input
   const { how } = facts.rollout.policy
-  const wishes = self.wishes ?? noWishes
-  const isApplied = isAmong(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
-  const at = Math.min(levels.indexOf(self.level), levels.indexOf(how.level))
-  const level = levels[at] ?? 'notify'
-  const asked = Math.max(consents.indexOf(wishes.consent), consents.indexOf(how.consent))
-  const consent = isManual(scene) ? 'ask' : (consents[asked] ?? 'ask')
-  const isSkipped = isAmong(facts.id, self.skipped)
-  const held = wishes.holdText === '' ? 'held here' : `held here: ${wishes.holdText}`
+  const operator = self.wishes ?? defaultOperatorPolicy
+  const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
+  const levelIndex = Math.min(levels.indexOf(self.level), levels.indexOf(how.level))
+  const level = levels[levelIndex] ?? 'notify'
+  const consentIndex = Math.max(consents.indexOf(operator.consent), consents.indexOf(how.consent))
+  const consent = isManual(context) ? 'ask' : (consents[consentIndex] ?? 'ask')
+  const isSkipped = includesId(facts.id, self.skipped)
+  const held = operator.holdText === '' ? 'held here' : `held here: ${operator.holdText}`
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
   const pinned = self.pinned === null ? 'no pin' : `pinned to ${toShortName(self.pinned)}`
   return {
-    level: line(
+    level: result(
       level === 'auto' || (level === 'stage' && isApplied),
       level === 'stage' && !isApplied ? 'level stage: waits for `ota-node apply`' : `level ${level}`
     ),
-    hold: line(!self.hold && !isSkipped, self.hold ? held : isSkipped ? 'skipped' : 'no hold'),
-    pin: line(!isPinned, pinned),
-    window: windowNow(scene, wishes, first),
-    consent: line(
+    hold: result(!self.hold && !isSkipped, self.hold ? held : isSkipped ? 'skipped' : 'no hold'),
+    pin: result(!isPinned, pinned),
+    window: checkWindows(context, operator, first),
+    consent: result(
       consent !== 'ask' || isApplied,
       consent === 'ask' && !isApplied
         ? 'asks first: waits for `ota-node apply`'
@@ -79,23 +80,23 @@ export function operatorAnswers(scene: Scene, first: boolean): Answers {
   }
 }
 
-/** The stage that is open, or the own one it comes late for, waits for each operator's yes. */
-function isManual(scene: Scene): boolean {
-  const { input, facts } = scene
+/** Whether the current stage, or the node's own earlier stage, needs operator approval. */
+function isManual(context: Scene): boolean {
+  const { input, facts } = context
   const { list } = facts.rollout.bands
   if (list.every(({ approve }) => approve !== 2)) return false
   const run = input.memory.runs[facts.hex]
   const now = run?.phase === 'completed' ? list.length : (run?.stage ?? 0)
-  const own = standingOf(scene).stage ?? list.length
+  const own = standingOf(context).stage ?? list.length
   return [now, Math.min(now, own)].some((stage) => list[stage - 1]?.approve === 2)
 }
 
-/** The order in which `why` shows them. */
-const wishOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
+/** The order in which `why` lists the conditions. */
+const displayOrder = ['level', 'hold', 'pin', 'window', 'consent'] as const
 
 /**
- * The first thing an operator wants that stands against a release now, or null: asked once more
- * just before it takes charge, since a window may have closed while it was rehearsed.
+ * The first unmet operator condition for a release, or null. Checked again just before cutover,
+ * because a window may have closed during the rehearsal.
  */
 export function wishAgainst(input: DecideInput, release: Bytes): Condition | null {
   const facts = releasesOf(input.believed, input.self.channel).find(({ id }) => equal(id, release))
@@ -103,41 +104,41 @@ export function wishAgainst(input: DecideInput, release: Bytes): Condition | nul
   return firstWish({ input, facts, alarm: new Alarm(input.nowMs) })
 }
 
-/** The same where the release is known to be there. */
-export function firstWish(scene: Scene): Condition | null {
-  const answers = operatorAnswers(scene, scene.input.node.running === null)
-  for (const id of wishOrder) {
-    const answer = answers[id]
-    if (answer?.ok === false) return { id, ...answer }
+/** Like `findOperatorBlock`, for a release that is already resolved. */
+export function firstWish(context: Scene): Condition | null {
+  const results = operatorAnswers(context, context.input.node.running === null)
+  for (const id of displayOrder) {
+    const condition = results[id]
+    if (condition?.ok === false) return { id, ...condition }
   }
   return null
 }
 
 /**
- * Whether a release may leave this node serving nobody for longer than its `ota.json` says: in a
- * maintenance window, by an operator's yes, or because it is urgent. Asked of one that may start.
+ * Whether an allowed upgrade may cause more downtime than its `ota.json` permits. It may in a
+ * maintenance window, after an operator's `apply`, or if the release is urgent.
  */
 export function mayPause(input: DecideInput, release: Bytes): boolean {
   const { self, node } = input
   const releases = releasesOf(input.believed, self.channel)
-  const isAgain = node.running !== null && equal(node.running, release)
-  // What runs is started anew for the rollout that asks for it, and as freely as its nodes switch.
-  const facts = isAgain ? liveOf(input, releases) : releases.find(({ id }) => equal(id, release))
+  const isRestart = node.running !== null && equal(node.running, release)
+  // A control restart follows the rules of the rollout that requested it.
+  const facts = isRestart ? liveOf(input, releases) : releases.find(({ id }) => equal(id, release))
   if (!facts) return false
   const { how, time } = facts.rollout.policy
-  const { windows } = self.wishes ?? noWishes
-  const isApplied = isAmong(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
+  const { windows } = self.wishes ?? defaultOperatorPolicy
+  const isApplied = includesId(facts.id, [...self.applied, ...(self.appliedNow ?? [])])
   return isApplied || how.urgent || time.windows.length + windows.length > 0
 }
 
-/** Who keeps a release from this node for good: it is passed over while there is another. */
+/** False if a pin, skip, requirement, selector or barrier rules the release out for this node. */
 export function isOpenTo(input: DecideInput, facts: ReleaseFacts): boolean {
   const { self } = input
   const isPinned = self.pinned !== null && !equal(self.pinned, facts.id)
-  const { unfit } = self.wishes ?? noWishes
+  const { unfit } = self.wishes ?? defaultOperatorPolicy
   return (
     !isPinned &&
-    !isAmong(facts.id, self.skipped) &&
+    !includesId(facts.id, self.skipped) &&
     !unfit.some(({ release }) => equal(release, facts.id)) &&
     isChosen(input, facts) &&
     missedBarrier(
@@ -147,60 +148,60 @@ export function isOpenTo(input: DecideInput, facts: ReleaseFacts): boolean {
   )
 }
 
-/** Whether the selector of a release chooses this node: by invite, own labels and `platform`. */
+/** Whether the release's selector matches this node's labels. */
 export function isChosen(input: DecideInput, { rollout }: ReleaseFacts): boolean {
   const { selector } = rollout.policy.who
   if (selector === '') return true
-  const chooses = readSelector(selector)
-  return chooses?.(labelsOf(input)) === true
+  const matches = readSelector(selector)
+  return matches?.(labelsOf(input)) === true
 }
 
-/** What this machine lacks for the release, as it was found when its tree lay there; or null. */
+/** The unmet requirement found when the release was unpacked, or null. */
 export function unfitText({ input, facts }: Scene): string | null {
-  const { unfit } = input.self.wishes ?? noWishes
+  const { unfit } = input.self.wishes ?? defaultOperatorPolicy
   return unfit.find(({ release }) => equal(release, facts.id))?.text ?? null
 }
 
 /**
- * The node's own random delay for a release: drawn once from its key, so that it is the same after
- * a restart, and counted from when the stage, or for others the release, was first seen.
+ * Whether the operator-configured delay has passed. It is derived from the node key, so it survives
+ * restarts, and counts from when the stage (or else the release) was first seen.
  */
-export function isOwnDelayOver(scene: Scene, run: Run | null): boolean {
-  const { input, facts, alarm } = scene
+export function isOwnDelayOver(context: Scene, run: Run | null): boolean {
+  const { input, facts, alarm } = context
   const { self } = input
-  const wishes = self.wishes ?? noWishes
-  const { jitterMs: mostMs } = wishes
-  if (mostMs === 0 || run === null || isAmong(facts.id, self.appliedNow ?? [])) return true
-  if (isHurried(facts, wishes)) return true
+  const operator = self.wishes ?? defaultOperatorPolicy
+  const { jitterMs: maxMs } = operator
+  if (maxMs === 0 || run === null || includesId(facts.id, self.appliedNow ?? [])) return true
+  if (isExpedited(facts, operator)) return true
   const { lottery, bands } = facts.rollout
   const fromMs = run.learnedMs ?? (bands.small ? run.seenMs : run.startMs)
   const draw = { lottery, stage: run.stage, nodeKey: self.nodeKey }
-  return alarm.reached(fromMs + jitterMs(draw, mostMs))
+  return alarm.reached(fromMs + jitterMs(draw, maxMs))
 }
 
-/** Windows of the release and of the operator must both be open; none is always open. */
-function windowNow(scene: Scene, wishes: Wishes, first: boolean): Line {
-  const { input, facts, alarm } = scene
+/** The release's and the operator's windows must both be open. An empty list is always open. */
+function checkWindows(context: Scene, operator: Wishes, first: boolean): Result {
+  const { input, facts, alarm } = context
   const { how, time } = facts.rollout.policy
-  const isSkipped = isAmong(facts.id, wishes.skipWindow)
-  // The signers say whether an operator may pass their windows; her own she may always.
+  const isSkipped = includesId(facts.id, operator.skipWindow)
+  // Operators can always skip their own windows, but the release's only if its policy allows.
   const isCanary = labelsOf(input)['canary'] === 'yes'
-  const theirs = isCanary || (isSkipped && (how.bypass & 1) !== 0) ? [] : time.windows
-  const own = isSkipped ? [] : wishes.windows
-  if (time.windows.length + wishes.windows.length === 0) return line(true, 'no window')
-  if (first) return line(true, 'nothing runs here that a window would protect')
-  if (isHurried(facts, wishes)) return line(true, 'urgent: windows do not hold it')
-  if (theirs.length + own.length === 0) {
-    return line(true, isSkipped ? 'window skipped by the operator' : 'a canary waits for no window')
+  const releaseWindows = isCanary || (isSkipped && (how.bypass & 1) !== 0) ? [] : time.windows
+  const operatorWindows = isSkipped ? [] : operator.windows
+  if (time.windows.length + operator.windows.length === 0) return result(true, 'no window')
+  if (first) return result(true, 'nothing runs here that a window would protect')
+  if (isExpedited(facts, operator)) return result(true, 'urgent: windows do not hold it')
+  if (releaseWindows.length + operatorWindows.length === 0) {
+    return result(true, isSkipped ? 'window skipped by the operator' : 'a canary waits for no window')
   }
-  const states = [theirs, own].map((list) => windowsAt(list, input.nowMs, wishes.zone))
+  const states = [releaseWindows, operatorWindows].map((list) => windowsAt(list, input.nowMs, operator.zone))
   for (const { changesMs } of states) if (changesMs !== null) alarm.reached(changesMs)
   const closed = states.find(({ open }) => !open)
-  return closed === undefined ? line(true, 'window open') : line(false, closedText(closed, input))
+  return closed === undefined ? result(true, 'window open') : result(false, closedText(closed, input))
 }
 
-/** Urgent and critical releases wait for no window and no own delay, if the operator lets them. */
-function isHurried({ rollout }: ReleaseFacts, { urgentWaits }: Wishes): boolean {
+/** Urgent and critical releases skip windows and the local delay, unless the operator opts out. */
+function isExpedited({ rollout }: ReleaseFacts, { urgentWaits }: Wishes): boolean {
   const { urgent, critical, bypass } = rollout.policy.how
   return !urgentWaits && (urgent || (critical && (bypass & 2) !== 0))
 }
@@ -214,10 +215,10 @@ function closedText({ changesMs, unknownZone }: WindowState, { nowMs }: DecideIn
   return `window closed, opens in ${wait}`
 }
 
-function line(ok: boolean, text: string): Line {
+function result(ok: boolean, text: string): Result {
   return { ok, text }
 }
 
-function isAmong(id: Bytes, list: readonly Bytes[]): boolean {
-  return list.some((one) => equal(one, id))
+function includesId(id: Bytes, list: readonly Bytes[]): boolean {
+  return list.some((other) => equal(other, id))
 }

@@ -1,3 +1,4 @@
+/** Determines which release of a channel is being rolled out and which are queued. */
 import { unreachable } from '../../base/assert.ts'
 import { equal } from '../../base/bytes.ts'
 import { compareOrder } from '../../trust/belief/order.ts'
@@ -8,21 +9,20 @@ import type { ReleaseFacts } from './facts.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
-/** Where the rollout of a release stands for this node. */
 export type Status = 'new' | 'open' | 'resumed' | 'completed' | 'halted' | 'ended'
 
-/** Own evidence first, then the majority of verdicts; a refusal stands above both. */
+/** An abort or supersession takes precedence, then local evidence, then the majority verdict. */
 export function statusOf(input: DecideInput, facts: ReleaseFacts): Status {
   if (facts.aborted || facts.superseded) return 'ended'
   const run = input.memory.runs[facts.hex]
   if (run !== undefined) {
     const status = statusOfRun(run, facts.rollout.resume)
-    // a vote that is lost ends it before it began; late news of votes may still open it
+    // A lost vote ends the rollout before it starts. Votes that arrive late may reopen it.
     const isWaiting = status === 'open' && run.phase === 'waiting'
     return isWaiting && isVotedDown(input, facts.hex, facts.rollout.policy) ? 'ended' : status
   }
   const { running } = input.node
-  // the first release of a network has nothing to be compared with, and no rollout
+  // The first release has no baseline to compare with, so it has no rollout.
   if (facts.first && (running === null || equal(running, facts.id))) return 'completed'
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag === 'completed') return 'completed'
@@ -53,34 +53,33 @@ function statusOfRun(run: Run, resume: number): Status {
 }
 
 /**
- * The one live rollout of the channel, or null. A newer release waits until the live one has ended;
- * then the highest waiting one starts and the lower ones are passed over for ever (S69).
+ * The channel's single live rollout, or null. Newer releases wait until it ends. The newest of them
+ * then starts and the others are skipped permanently (S69).
  */
 export function liveOf(input: DecideInput, releases: readonly ReleaseFacts[]): ReleaseFacts | null {
-  const top = releases.findLast(({ hex }) => input.memory.runs[hex] !== undefined)
-  const status = top === undefined ? 'new' : statusOf(input, top)
-  const held = status === 'open' || status === 'resumed' ? top : undefined
-  if (held !== undefined && !isIdle(input, held)) return held
+  const lastStarted = releases.findLast(({ hex }) => input.memory.runs[hex] !== undefined)
+  const status = lastStarted === undefined ? 'new' : statusOf(input, lastStarted)
+  const current = status === 'open' || status === 'resumed' ? lastStarted : undefined
+  if (current !== undefined && !isIdle(input, current)) return current
   const candidates = releases.filter(
-    (facts) => facts.equals === 0 && isAbove(input, facts, top) && statusOf(input, facts) === 'new'
+    (facts) => facts.equals === 0 && isAbove(input, facts, lastStarted) && statusOf(input, facts) === 'new'
   )
-  // who was away finds the fleet at one that others have begun, not at the newest
+  // A node that was offline joins the rollout the fleet has started, even if it is not the newest.
   const begun = candidates.find(
     ({ hex }) => input.pool.fold(hex).n > 0 || input.pool.verdicts(hex).voters > 0
   )
-  return begun ?? candidates[candidates.length - 1] ?? held ?? null
+  return begun ?? candidates[candidates.length - 1] ?? current ?? null
 }
 
 /**
- * Nobody starts a release after its `end`, or one that only tells: it is measured on until there is
- * a newer one, which need not wait.
+ * A notify-only release, or one past its `end`, is not installed. It stays live only until a newer
+ * release arrives.
  */
 function isIdle({ nowMs }: DecideInput, { rollout }: ReleaseFacts): boolean {
   const { time, how } = rollout.policy
   return how.level === 'notify' || (time.endAtMs > 0 && nowMs >= time.endAtMs)
 }
 
-/** Releases that wait behind the live one. */
 export function queuedBehind(
   input: DecideInput,
   releases: readonly ReleaseFacts[],
@@ -93,14 +92,14 @@ export function queuedBehind(
   )
 }
 
-function isAbove(input: DecideInput, facts: ReleaseFacts, top: ReleaseFacts | undefined): boolean {
-  if (top !== undefined) return compareOrder(facts.known.body, top.known.body) > 0
+function isAbove(input: DecideInput, facts: ReleaseFacts, lastStarted: ReleaseFacts | undefined): boolean {
+  if (lastStarted !== undefined) return compareOrder(facts.known.body, lastStarted.known.body) > 0
   const { running } = input.node
   const known = running === null ? null : releaseOf(input.believed, running)
   return known === null || compareOrder(facts.known.body, known.body) >= 0
 }
 
-/** Whether a release is newer than what runs here: order never falls (S41). */
+/** Whether a release is newer than the running one. Upgrades never go backwards (S41). */
 export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
   const { running } = input.node
   if (running === null) return true
@@ -109,8 +108,8 @@ export function isNewer(input: DecideInput, facts: ReleaseFacts): boolean {
 }
 
 /**
- * Whether something newer than this release runs here already: taken by hand, before the rollout of
- * this one had ended. Such a node belongs to neither side of the comparison.
+ * Whether the node already runs a newer release, applied manually before this rollout ended. Such a
+ * node belongs to neither arm.
  */
 export function isPast({ node, believed }: DecideInput, { known }: ReleaseFacts): boolean {
   const running = node.running === null ? null : releaseOf(believed, node.running)

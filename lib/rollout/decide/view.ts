@@ -9,25 +9,25 @@ import type { RolloutView } from './decision.ts'
 import type { DecideInput } from './input.ts'
 import type { Run } from './memory.ts'
 
-interface Beside {
+interface ViewOptions {
   readonly alarm: Alarm
   readonly queued: readonly ReleaseFacts[]
 }
 
-/** The live rollout, or the last one, as status and watch show it. */
+/** Summarizes the live or most recent rollout for `status` and `watch`. */
 export function viewOf(
   input: DecideInput,
   live: ReleaseFacts | null,
-  { alarm, queued }: Beside
+  { alarm, queued }: ViewOptions
 ): RolloutView {
   const members = input.pool.members(input.nowMs).length
   const run = live === null ? undefined : input.memory.runs[live.hex]
-  if (live === null || run === undefined) return { ...nothing, members }
+  if (live === null || run === undefined) return { ...emptyView, members }
   const { rollout } = live
   const fold = input.pool.fold(live.hex)
   const small = rollout.bands.small
   return {
-    ...nothing,
+    ...emptyView,
     release: live.id,
     resume: run.resume,
     phase: run.phase,
@@ -40,29 +40,29 @@ export function viewOf(
     treated: fold.n,
     controls: fold.controlsEnrolled,
     failures: fold.failed,
-    controlsFailed: fold.blocks.reduce((all, { y }) => all + y, 0),
+    controlsFailed: fold.blocks.reduce((sum, { y }) => sum + y, 0),
     good: small ? input.pool.reporters(live.hex).filter(isGood).length : fold.done - fold.failed,
     members,
     e: toE(judge(fold, rollout).crashLg),
     reading: input.pool.verdicts(live.hex),
-    reasons: reasonsOf(input, live, { run, alarm }),
+    reasons: blockingReasons(input, live, { run, alarm }),
     queued: queued.map(({ id }) => id)
   }
 }
 
-function reasonsOf(
+function blockingReasons(
   input: DecideInput,
   facts: ReleaseFacts,
   { run, alarm }: { readonly run: Run; readonly alarm: Alarm }
 ): readonly string[] {
-  const scene = { input, facts, alarm }
-  if (facts.rollout.bands.small) return smallReasons(scene, lookSmall(scene, run))
-  const hard = reasonsToHold(scene, run)
+  const context = { input, facts, alarm }
+  if (facts.rollout.bands.small) return smallReasons(context, lookSmall(context, run))
+  const hard = reasonsToHold(context, run)
   const isWaiting = run.phase === 'hold' || run.phase === 'stalled'
-  return isWaiting ? [...hard, ...reasonsToWait(scene, run)] : hard
+  return isWaiting ? [...hard, ...reasonsToWait(context, run)] : hard
 }
 
-const nothing: RolloutView = {
+const emptyView: RolloutView = {
   release: null,
   resume: 0,
   phase: 'none',

@@ -1,3 +1,4 @@
+/** Checks a policy's constraints on the release and schema that a node upgrades from. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import type { Policy, Waypoint } from '../../records/authority/policy.ts'
 import type { Believed } from '../../trust/belief/believed.ts'
@@ -6,61 +7,59 @@ import { releaseOf } from '../../trust/belief/settle.ts'
 import { toShortName } from '../../trust/names.ts'
 import type { Answer } from './against.ts'
 
-/** Where a node is, as its way to another release is judged. */
 export interface Here {
   readonly believed: Believed
   readonly running: Bytes | null
 }
 
-/** The release that has to be passed through first, or null (S50). */
+/** The barrier release that must be installed first, or null (S50). */
 export function missedBarrier({ believed, running }: Here, { who }: Policy): Waypoint | null {
-  const here = running === null ? null : releaseOf(believed, running)
-  if (here === null) return null
+  const current = running === null ? null : releaseOf(believed, running)
+  if (current === null) return null
   const missed = who.barriers.find(({ release }) => {
     const barrier = releaseOf(believed, release)
-    return barrier === null || compareOrder(here.body, barrier.body) < 0
+    return barrier === null || compareOrder(current.body, barrier.body) < 0
   })
   return missed ?? null
 }
 
 /**
- * Whether a state of schema `here` can become what a release needs, as far as the signed plan tells
- * before its tree is here: it names the schemas it comes from, and its own is none below these.
+ * Whether state of the `current` schema may be migratable, going by the policy alone. The policy
+ * lists only source schemas, so a higher one may be the release's own.
  */
-export function reachesSchema({ who }: Policy, here: number | null): boolean {
+export function reachesSchema({ who }: Policy, current: number | null): boolean {
   const { schemas } = who.requires
-  if (here === null || schemas.length === 0) return true
-  return schemas.includes(here) || here > Math.max(...schemas)
+  if (current === null || schemas.length === 0) return true
+  return schemas.includes(current) || current > Math.max(...schemas)
 }
 
-/** What the signers say of the way from what runs here: barriers, dead ends, and from where. */
-export function waypoints(at: Here, policy: Policy): Record<'barrier' | 'dead-end', Answer> {
+/** Checks barriers, dead ends and the `from` range against the running release. */
+export function waypoints(origin: Here, policy: Policy): Record<'barrier' | 'dead-end', Answer> {
   const { deadends, from } = policy.who
-  const { believed, running } = at
-  const here = running === null ? null : releaseOf(believed, running)
-  const end = deadends.find(({ release }) => running !== null && equal(release, running))
-  const missed = missedBarrier(at, policy)
-  const isInside =
+  const { believed, running } = origin
+  const current = running === null ? null : releaseOf(believed, running)
+  const deadEnd = deadends.find(({ release }) => running !== null && equal(release, running))
+  const missed = missedBarrier(origin, policy)
+  const isInRange =
     from === null ||
-    (here !== null &&
-      compareOrder(here.body, from.min) >= 0 &&
-      compareOrder(here.body, from.max) <= 0)
+    (current !== null &&
+      compareOrder(current.body, from.min) >= 0 &&
+      compareOrder(current.body, from.max) <= 0)
   const text =
     missed !== null
-      ? `${toShortName(missed.release)} comes first${because(missed.reason)}`
-      : isInside
+      ? `${toShortName(missed.release)} comes first${reasonSuffix(missed.reason)}`
+      : isInRange
         ? 'no barrier'
-        : 'not for those who run what runs here'
+        : 'the running release is outside the allowed `from` range'
   return {
-    barrier: { ok: missed === null && isInside, text },
+    barrier: { ok: missed === null && isInRange, text },
     'dead-end': {
-      ok: end === undefined,
-      text: end === undefined ? 'no dead end' : `what runs here is a dead end${because(end.reason)}`
+      ok: deadEnd === undefined,
+      text: deadEnd === undefined ? 'no dead end' : `what runs here is a dead end${reasonSuffix(deadEnd.reason)}`
     }
   }
 }
 
-/** Words of the signers. */
-function because(reason: string): string {
+function reasonSuffix(reason: string): string {
   return reason === '' ? '' : `: ${reason}`
 }

@@ -1,3 +1,4 @@
+/** The on-disk JSON format of `EraMemory`. */
 import * as json from '../../records/json-format.ts'
 import type { EraMemory, KeptEra } from './step.ts'
 import type { EraDate, EraPlan } from './table.ts'

@@ -1,79 +1,80 @@
+/** Estimates from censuses how much of the fleet supports an era. */
 import { PPM } from '../../base/units.ts'
 import type { Pool } from '../../crowd/pool.ts'
 import type { Member } from '../../crowd/sets/census.ts'
 import type { EraPlan } from './table.ts'
 
-/** What one node said of the eras that its release supports. */
+/** One node's report of the eras its release supports. */
 export interface Voice {
   /** Bit `n` belongs to the era with that number. */
   readonly bits: number
-  /** Of its slot; 1 unless its invite says otherwise. */
+  /** The node's weight: 1 unless its invite sets another. */
   readonly weight: number
 }
 
 /** How much of the fleet supports an era. */
 export interface Share {
-  /** Nodes that were heard. */
+  /** Number of reporting nodes. */
   readonly voices: number
-  /** By weight, in ppm; 0 where nobody was heard. */
+  /** Weighted share in ppm; 0 without reports. */
   readonly ppm: number
-  /** The share that 99 of 100 such samples are above; `ppm` itself where everybody was heard. */
+  /** The 99 % lower confidence bound. Equals `ppm` if all nodes reported. */
   readonly leastPpm: number
 }
 
-/** What the censuses of a fleet say, as a node or a signer holds them. */
+/** Era reports from the current and past censuses. */
 export interface Heard {
-  /** Newest word of each node. */
+  /** The latest report of each node. */
   readonly now: readonly Voice[]
-  /** The hourly censuses that are over, newest first. */
+  /** Completed hourly censuses, newest first. */
   readonly hours: readonly (readonly Voice[])[]
-  /** Estimated size of the fleet: above it a census is a sample. */
+  /** Estimated fleet size. A census with fewer reports is treated as a sample. */
   readonly nodes: number
 }
 
 export interface Readiness {
   readonly ready: boolean
   readonly share: Share
-  /** Censuses in a row that reach the threshold, the present one included. */
+  /** Consecutive censuses that reach the threshold, including the current one. */
   readonly inRow: number
 }
 
-/** The fleet as the evidence here tells it; each node weighs what its invite says. */
+/** Collects the pool's era reports and attaches each node's weight. */
 export function heardFrom(pool: Pick<Pool, 'eraHeard' | 'seatOf'>, nowMs: number): Heard {
   const { now, hours, nodes } = pool.eraHeard(nowMs)
-  const voices = (members: readonly Member[]): readonly Voice[] =>
+  const reports = (members: readonly Member[]): readonly Voice[] =>
     members.map(({ key, eraBits }) => ({ bits: eraBits, weight: pool.seatOf(key)?.weight ?? 1 }))
-  return { now: voices(now), hours: hours.map(voices), nodes }
+  return { now: reports(now), hours: hours.map(reports), nodes }
 }
 
-/** 2.326 standard deviations leave one of a hundred below. */
-const sigmas = 2.326
+/** The z-score of a one-sided 99 % confidence bound. */
+const zScore = 2.326
 
-/** Share of the voices, by weight, with `bit` set. `nodes`: how many there are to be heard. */
-export function shareOf(voices: readonly Voice[], bit: number, nodes: number): Share {
-  let all = 0
-  let own = 0
-  for (const { bits, weight } of voices) {
-    all += weight
-    if (((bits >>> bit) & 1) === 1) own += weight
+/** The weighted share of reports with `bit` set, in a fleet of `nodes`. */
+export function shareOf(reports: readonly Voice[], bit: number, nodes: number): Share {
+  let totalWeight = 0
+  let supportingWeight = 0
+  for (const { bits, weight } of reports) {
+    totalWeight += weight
+    if (((bits >>> bit) & 1) === 1) supportingWeight += weight
   }
-  const ppm = all === 0 ? 0 : Math.floor((own * PPM) / all)
-  const isWhole = nodes <= voices.length
-  const spread = isWhole ? 0 : sigmas * Math.sqrt((ppm * (PPM - ppm)) / Math.max(1, voices.length))
-  return { voices: voices.length, ppm, leastPpm: Math.max(0, Math.floor(ppm - spread)) }
+  const ppm = totalWeight === 0 ? 0 : Math.floor((supportingWeight * PPM) / totalWeight)
+  const isComplete = nodes <= reports.length
+  const margin = isComplete ? 0 : zScore * Math.sqrt((ppm * (PPM - ppm)) / Math.max(1, reports.length))
+  return { voices: reports.length, ppm, leastPpm: Math.max(0, Math.floor(ppm - margin)) }
 }
 
 /**
- * Whether an era may be dated: its share is there now, and was there in as many censuses in a row
- * as its announcement asks for.
+ * An era may be dated once support has reached its threshold in the required number of consecutive
+ * censuses, up to the current one.
  */
 export function readinessOf(
   { bit, thresholdPpm, censuses }: Pick<EraPlan, 'bit' | 'thresholdPpm' | 'censuses'>,
   { now, hours, nodes }: Heard
 ): Readiness {
-  const shares = [now, ...hours].map((voices) => shareOf(voices, bit, nodes))
-  const short = shares.findIndex((one) => one.voices === 0 || one.leastPpm < thresholdPpm)
-  const inRow = short < 0 ? shares.length : short
+  const shares = [now, ...hours].map((reports) => shareOf(reports, bit, nodes))
+  const firstBelow = shares.findIndex((sample) => sample.voices === 0 || sample.leastPpm < thresholdPpm)
+  const inRow = firstBelow < 0 ? shares.length : firstBelow
   const [share = shareOf([], bit, nodes)] = shares
   return { ready: inRow >= Math.max(1, censuses), share, inRow }
 }

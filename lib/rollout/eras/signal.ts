@@ -1,69 +1,70 @@
+/** The majority signalling by which a fleet confirms (locks in) an era's date. */
 import { DAY, PPM } from '../../base/units.ts'
 import type { EraPlan } from './table.ts'
 
-/** Bits 16 to 31 of a census: the era sixteen bits below is locked in, as that node sees it. */
+/** Census bit `n + 16` signals that the node considers era `n` locked in. */
 export const lockBit = 16
 
-/** A fleet that decides by itself has a whole day of censuses to agree on what it decided. */
-const agreeMs = DAY
-/** Fewer than that of the most nodes ever heard, and a look counts for nothing. */
-const wholePpm = 900_000
+/** Time reserved before the date for the fleet to converge on the result. */
+const convergenceMs = DAY
+/** Observations of less than this share of the largest fleet size seen are ignored. */
+const minVisiblePpm = 900_000
 
-/** What a node remembers of a fleet that decides about one date. Neither is ever taken back. */
+/** A node's lock-in state for one date. Neither flag is ever cleared. */
 export interface Signal {
-  /** It says in its census that the era is locked in. */
+  /** This node signals lock-in in its census. */
   readonly backs: boolean
-  /** More than half of the fleet said so: the era begins at its date. */
+  /** A majority signalled lock-in, so the era begins at its date. */
   readonly locked: boolean
-  /** Most nodes that were heard at one time; absent: none yet. */
+  /** The largest fleet size seen so far. */
   readonly most?: number
 }
 
 export const noSignal: Signal = { backs: false, locked: false }
 
-/** The fleet as one node hears it. */
+/** The fleet's support as observed by one node. */
 export interface Backing {
-  /** The share that the era asks for is there, in as many censuses as it asks for. */
+  /** Support has reached the threshold in the required number of censuses. */
   readonly ready: boolean
-  /** Share of the fleet that says "locked in", in ppm. */
+  /** Share of the fleet that signals lock-in, in ppm. */
   readonly backedPpm: number
-  /** Nodes that are heard now; 0 while peers were not asked yet. */
+  /** Nodes currently reporting; 0 before the first sync with peers. */
   readonly nodes: number
 }
 
-/** Before peers were asked a node hears itself alone, which is no fleet. */
+/** Used before the first sync, when a node knows only its own report. */
 export const unheard: Backing = { ready: false, backedPpm: 0, nodes: 0 }
 
-/** A date that the fleet has to confirm; one that is forced begins whatever the share. */
+/** Whether the fleet must confirm the date. A forced date applies regardless of support. */
 export function isSignalled({ stand, onShort }: Pick<EraPlan, 'stand' | 'onShort'>): boolean {
   return stand === 'dated' && onShort !== 'force'
 }
 
-/** Until when the share must be there, unix ms; null, by a counter: until it is reached. */
+/** The deadline for reaching the threshold, in unix ms. Null for counter-based dates. */
 export function lockByMs({ date }: Pick<EraPlan, 'date'>): number | null {
-  return date?.source === 'time' ? date.atMs - agreeMs : null
+  return date?.source === 'time' ? date.atMs - convergenceMs : null
 }
 
 /**
- * One look at the fleet. The threshold is judged by each node alone and near it two may differ, so
- * that it only opens the vote: what counts is the majority, which grows or stays away, and has a
- * day to do so. A node that was away follows it, also after the date.
+ * Updates the state from one observation. Nodes near the threshold can disagree, so reaching it
+ * only makes a node signal. Lock-in needs a majority of signals, which has a day to form. A node
+ * that was offline follows the majority, even after the date.
  */
 export function signalAfter(
   before: Signal,
   plan: EraPlan,
   { backing, nowMs }: { readonly backing: Backing; readonly nowMs: number }
 ): Signal {
-  const byMs = lockByMs(plan)
-  const isOpen = byMs === null || nowMs < byMs
-  const { most = 0 } = before
-  // Who is cut off with a part of the fleet must not take that part for all of it.
-  const isWhole = backing.nodes > 0 && backing.nodes * PPM >= most * wholePpm
-  const isMost = isWhole && backing.backedPpm * 2 > PPM
-  const backs = before.backs || isMost || (isOpen && isWhole && backing.ready)
-  const locked = before.locked || isMost
-  // An estimate goes up and down by a little; each change of it would be written to disk.
-  const isMore = backing.nodes * 20 > most * 21
-  if (backs === before.backs && locked === before.locked && !isMore) return before
-  return { backs, locked, most: Math.max(most, backing.nodes) }
+  const deadlineMs = lockByMs(plan)
+  const isOpen = deadlineMs === null || nowMs < deadlineMs
+  const { most: maxNodes = 0 } = before
+  // A node in a partition must not mistake it for the whole fleet.
+  const seesFleet = backing.nodes > 0 && backing.nodes * PPM >= maxNodes * minVisiblePpm
+  const hasMajority = seesFleet && backing.backedPpm * 2 > PPM
+  const backs = before.backs || hasMajority || (isOpen && seesFleet && backing.ready)
+  const locked = before.locked || hasMajority
+  // Ignore growth below 5 %: the estimate fluctuates, and every change is written to disk.
+  const hasGrown = backing.nodes * 20 > maxNodes * 21
+  if (backs === before.backs && locked === before.locked && !hasGrown) return before
+  return { backs, locked, most: Math.max(maxNodes, backing.nodes) }
 }

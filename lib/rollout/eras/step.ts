@@ -1,3 +1,4 @@
+/** Computes each era's phase from the signed plans, the clock and the app's counters. */
 import {
   noSignal,
   isSignalled,
@@ -10,10 +11,10 @@ import { byBeginning, type EraDate, type EraPlan } from './table.ts'
 import { stringify } from '../../records/json-format.ts'
 import { eraPlanFormat } from './memory-format.ts'
 
-/** What a node keeps of an era, so that it never begins twice and never ends. Plain JSON. */
+/** Persisted so that an era never begins twice and never ends. */
 export interface KeptEra extends Signal {
   readonly plan: EraPlan
-  /** When it began here, unix ms; null: not yet. */
+  /** When the era began on this node, in unix ms, or null. */
   readonly begunMs: number | null
 }
 
@@ -25,9 +26,9 @@ export interface EraMemory {
 export const noEras: EraMemory = { v: 1, eras: [] }
 
 /**
- * Where an era stands for this node. `signalling`: its fleet has to confirm the date, `locked-in`:
- * it did, `postponed` and `failed`: it did not. `lapsed`: a newer word of it was here before, or
- * its signers are no quorum any more.
+ * `signalling`: the fleet has yet to confirm the date. `locked-in`: it has. `postponed` and
+ * `failed`: it did not in time. `lapsed`: a newer statement was seen earlier, or the signers no
+ * longer form a quorum.
  */
 export type EraPhase =
   | 'announced'
@@ -46,21 +47,21 @@ export interface EraState {
   readonly plan: EraPlan
   readonly phase: EraPhase
   readonly begunMs: number | null
-  /** The date is there and this clock too far off to be believed: it begins when that is over. */
+  /** The date has passed, but the era waits until the local clock skew is resolved. */
   readonly waitsForClock: boolean
 }
 
 export interface EraInput {
-  /** Null: nothing that signers said can be read here; the last valid list stays (S84). */
+  /** Null if the statements are unreadable. The last valid plans then still apply (S84). */
   readonly plans: readonly EraPlan[] | null
   readonly memory: EraMemory
-  /** The machine's clock, not below the newest quorum-signed date. */
+  /** Unix ms, never earlier than the newest quorum-signed date. */
   readonly nowMs: number
-  /** It is far off the median of the peers. */
+  /** The local clock is far from the peers' median. */
   readonly isClockOff: boolean
-  /** Counters as the app told them last. */
+  /** The latest counter values reported by the app. */
   readonly counters: Readonly<Record<string, number>>
-  /** Asked for eras whose date the fleet has to confirm, and for no other. */
+  /** Called only for eras that need lock-in. */
   readonly backing: (plan: EraPlan) => Backing
 }
 
@@ -68,15 +69,15 @@ export interface EraStep {
   readonly memory: EraMemory
   /** In the order in which they begin. */
   readonly eras: readonly EraState[]
-  /** When the next one begins, unix ms; null: nobody knows. */
+  /** The next date or lock-in deadline in unix ms, or null. */
   readonly untilMs: number | null
-  /** A counter decides about one of them: it is to be asked again and again. */
+  /** A pending era depends on a counter, so the caller must keep polling counters. */
   readonly countsOn: boolean
 }
 
 /**
- * What has begun, and what is to come. The same statements, time and counters give the same answer
- * on every node; what has begun is never judged again, whatever becomes of its signers.
+ * The same statements, time and counters give the same result on every node. An active era is never
+ * re-evaluated, even if its signers are removed.
  */
 export function stepEras(input: EraInput): EraStep {
   const { memory } = input
@@ -84,15 +85,15 @@ export function stepEras(input: EraInput): EraStep {
     ...(input.plans ?? []).map(({ name }) => name),
     ...memory.eras.map(({ plan }) => plan.name)
   ])
-  const looked = [...names].map((name) => look(name, input))
-  const kept = looked.map((one) => one.kept).toSorted(byBeginning)
+  const results = [...names].map((name) => evaluateEra(name, input))
+  const stored = results.map((era) => era.kept).toSorted(byBeginning)
   const isSame =
-    kept.length === memory.eras.length && kept.every((one, index) => one === memory.eras[index])
-  const eras = looked.map((one) => one.state).toSorted(byBeginning)
-  const open = eras.filter(({ phase }) => awaited.has(phase))
-  const times = open.flatMap(({ plan }) => momentsOf(plan)).filter((ms) => ms > input.nowMs)
+    stored.length === memory.eras.length && stored.every((era, index) => era === memory.eras[index])
+  const eras = results.map((era) => era.state).toSorted(byBeginning)
+  const open = eras.filter(({ phase }) => pendingPhases.has(phase))
+  const times = open.flatMap(({ plan }) => transitionTimes(plan)).filter((ms) => ms > input.nowMs)
   return {
-    memory: isSame ? memory : { v: 1, eras: kept },
+    memory: isSame ? memory : { v: 1, eras: stored },
     eras,
     untilMs: times.length === 0 ? null : Math.min(...times),
     countsOn: open.some(({ plan }) => plan.date?.source === 'counter')
@@ -100,64 +101,64 @@ export function stepEras(input: EraInput): EraStep {
 }
 
 /** Phases from which an era may still begin. */
-const awaited: ReadonlySet<EraPhase> = new Set(['dated', 'signalling', 'locked-in', 'postponed'])
+const pendingPhases: ReadonlySet<EraPhase> = new Set(['dated', 'signalling', 'locked-in', 'postponed'])
 
-function look(name: string, input: EraInput): { kept: KeptEra; state: EraState } {
-  const held = input.memory.eras.find(({ plan }) => plan.name === name) ?? null
-  if (held !== null && held.begunMs !== null) return shown(held, 'active')
-  const told = input.plans?.find((plan) => plan.name === name) ?? null
-  const plan = input.plans === null ? (held?.plan ?? null) : told
-  if (plan === null || (held !== null && plan.seq < held.plan.seq)) {
-    if (held === null) throw new Error(`era "${name}" is neither told nor kept`)
-    return shown(held, 'lapsed')
+function evaluateEra(name: string, input: EraInput): { kept: KeptEra; state: EraState } {
+  const previous = input.memory.eras.find(({ plan }) => plan.name === name) ?? null
+  if (previous !== null && previous.begunMs !== null) return withPhase(previous, 'active')
+  const signed = input.plans?.find((plan) => plan.name === name) ?? null
+  const plan = input.plans === null ? (previous?.plan ?? null) : signed
+  if (plan === null || (previous !== null && plan.seq < previous.plan.seq)) {
+    if (previous === null) throw new Error(`era "${name}" is neither planned nor stored`)
+    return withPhase(previous, 'lapsed')
   }
-  const isNew = held === null || !isSamePlan(held.plan, plan)
-  const kept: KeptEra = isNew ? { plan, begunMs: null, ...noSignal } : held
-  if (plan.date === null) return shown(kept, plan.stand === 'dated' ? 'void' : plan.stand)
-  return dated(kept, plan.date, input)
+  const isNew = previous === null || !isSamePlan(previous.plan, plan)
+  const stored: KeptEra = isNew ? { plan, begunMs: null, ...noSignal } : previous
+  if (plan.date === null) return withPhase(stored, plan.stand === 'dated' ? 'void' : plan.stand)
+  return evaluateDated(stored, plan.date, input)
 }
 
-function dated(kept: KeptEra, date: EraDate, input: EraInput): { kept: KeptEra; state: EraState } {
-  const { plan } = kept
+function evaluateDated(stored: KeptEra, date: EraDate, input: EraInput): { kept: KeptEra; state: EraState } {
+  const { plan } = stored
   const signals = isSignalled(plan)
   const { nowMs } = input
   const signal = signals
-    ? signalAfter(kept, plan, { backing: input.backing(plan), nowMs })
+    ? signalAfter(stored, plan, { backing: input.backing(plan), nowMs })
     : { backs: false, locked: true }
-  const isSame = (['backs', 'locked', 'most'] as const).every((name) => signal[name] === kept[name])
-  const now = isSame ? kept : { ...kept, ...signal }
-  const isHere = hasCome(date, input)
-  const waitsForClock = isHere && date.source === 'time' && input.isClockOff
-  if (isHere && signal.locked && !waitsForClock) {
-    // By time every node writes the same moment down, however late it looks.
-    return shown({ ...now, begunMs: date.source === 'time' ? date.atMs : nowMs }, 'active')
+  const isSame = (['backs', 'locked', 'most'] as const).every((name) => signal[name] === stored[name])
+  const updated = isSame ? stored : { ...stored, ...signal }
+  const isDue = isDateReached(date, input)
+  const waitsForClock = isDue && date.source === 'time' && input.isClockOff
+  if (isDue && signal.locked && !waitsForClock) {
+    // Record the scheduled time, so that all nodes agree however late they evaluate it.
+    return withPhase({ ...updated, begunMs: date.source === 'time' ? date.atMs : nowMs }, 'active')
   }
-  const short = plan.onShort === 'fail' ? 'failed' : 'postponed'
-  const coming = signals ? (signal.locked ? 'locked-in' : 'signalling') : 'dated'
-  return shown(now, isHere && !signal.locked ? short : coming, waitsForClock)
+  const missedPhase = plan.onShort === 'fail' ? 'failed' : 'postponed'
+  const pendingPhase = signals ? (signal.locked ? 'locked-in' : 'signalling') : 'dated'
+  return withPhase(updated, isDue && !signal.locked ? missedPhase : pendingPhase, waitsForClock)
 }
 
-function hasCome(date: EraDate, { nowMs, counters }: EraInput): boolean {
+function isDateReached(date: EraDate, { nowMs, counters }: EraInput): boolean {
   if (date.source === 'time') return nowMs >= date.atMs
   return Object.hasOwn(counters, date.counter) && (counters[date.counter] ?? 0) >= date.at
 }
 
-function shown(
-  kept: KeptEra,
+function withPhase(
+  stored: KeptEra,
   phase: EraPhase,
   waitsForClock = false
 ): { kept: KeptEra; state: EraState } {
-  const { plan, begunMs } = kept
-  return { kept, state: { plan, phase, begunMs, waitsForClock } }
+  const { plan, begunMs } = stored
+  return { kept: stored, state: { plan, phase, begunMs, waitsForClock } }
 }
 
-/** Of one name and number there may be two after all, and terms of the lower id. */
+/** Compares content too, because conflicting statements can share a name and sequence number. */
 function isSamePlan(a: EraPlan, b: EraPlan): boolean {
   return a.seq === b.seq && stringify(eraPlanFormat, a) === stringify(eraPlanFormat, b)
 }
 
-/** When something changes by itself: the date, and the end of the vote on it. */
-function momentsOf(plan: EraPlan): readonly number[] {
+/** The times at which the phase can change: the lock-in deadline and the date. */
+function transitionTimes(plan: EraPlan): readonly number[] {
   if (plan.date?.source !== 'time') return []
   const byMs = isSignalled(plan) ? lockByMs(plan) : null
   return byMs === null ? [plan.date.atMs] : [byMs, plan.date.atMs]

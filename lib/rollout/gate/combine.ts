@@ -1,3 +1,4 @@
+/** Combines the e-values of several metrics into one. All values are logarithms. */
 import { mixq, type Lg } from '../../crowd/kernel.ts'
 
 /** An e-process of one metric and its weight in thousandths. */
@@ -6,13 +7,13 @@ export interface Weighted {
   readonly lg: Lg
 }
 
-/** Weights while no other metric is measured (docs/gate.md §6): thousandths. */
+/** Weight of crashes when the policy has no other metrics, in thousandths. */
 export const crashWeight = 900n
-/** The same beside others, which share what is left. */
+/** Weight of crashes when it has. The metrics share the remainder. */
 export const crashWeightBeside = 500n
 export const silenceWeight = 100n
 
-/** Ē of the metrics given. One that drops out leaves the whole at 1000, so it can only lower it. */
+/** The weighted mean Ē. The divisor is fixed at 1000, so omitting a metric can only lower it. */
 export function combine(parts: readonly Weighted[]): Lg {
   return mixq(
     parts.map((part) => part.weight),
@@ -21,7 +22,7 @@ export function combine(parts: readonly Weighted[]): Lg {
   )
 }
 
-/** An e-process for "not worse than the margin, or below the tolerance": both must say so. */
+/** The smaller e-value: harm must exceed both the relative margin and the absolute tolerance. */
 export function both(relative: Lg, absolute: Lg): Lg {
   return relative < absolute ? relative : absolute
 }

@@ -1,6 +1,7 @@
+/** E-processes (sequential tests) for failure counts, in deterministic fixed-point logarithms. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../crowd/kernel.ts'
 
-/** Integer counts of one block: failed and enrolled, treated and control. */
+/** Counts of one block: `x` of `nT` treated nodes and `y` of `nC` controls failed. */
 export interface Block {
   readonly x: number
   readonly y: number
@@ -28,67 +29,67 @@ export function share(value: number, whole: number): Ratio {
 }
 
 /**
- * Relative e-process per ρ over all blocks (docs/gate.md §6): "treated fail ρ times as often"
- * against "no worse than the margin". `believed` failures are taken out at the smallest share,
- * where each weighs most: the liar budget (S102). Rounded against harm: a lower bound.
+ * The relative e-process per ρ over all blocks: "treated nodes fail ρ times as often" against "no
+ * worse than the margin". `discounted` failures (the liar budget) are removed from the block with
+ * the smallest treated share, where each weighs most (S102). Rounds down.
  */
 export function relativeLgs(
   blocks: readonly Block[],
   margin: Ratio,
-  believed: number
+  discounted: number
 ): readonly Lg[] {
-  const seen = blocks.filter((block) => block.x + block.y > 0)
-  const smallest = smallestShare(seen)
-  const held = sharesOf(margin)
-  const costs = seen.map((block) => shareLgs(block, margin, held))
+  const withFailures = blocks.filter((block) => block.x + block.y > 0)
+  const smallest = smallestShare(withFailures)
+  const cached = shareCacheFor(margin)
+  const costs = withFailures.map((block) => shareLgs(block, margin, cached))
   return rhos.map((_, i) => {
     const gain = gains[i] ?? 0n
     let failed = 0
     let sum = 0n
-    seen.forEach((block, j) => {
+    withFailures.forEach((block, j) => {
       failed += block.x
       sum -= BigInt(block.x + block.y) * ((costs[j]?.[i] ?? 0n) + 1n)
     })
     sum += BigInt(failed) * gain
-    if (believed === 0 || smallest === null) return sum
-    // 1 + π(ρ−1) once more, but with the gain rounded up: what is taken away is never too little
-    const cost = shareLgs(smallest, margin, held)[i] ?? 0n
-    return sum - BigInt(believed) * (gain + 1n - cost)
+    if (discounted === 0 || smallest === null) return sum
+    // Round the gain up, so that the discount is never too small.
+    const cost = shareLgs(smallest, margin, cached)[i] ?? 0n
+    return sum - BigInt(discounted) * (gain + 1n - cost)
   })
 }
 
-/** Logarithms of the arms of a block, by (nT, nC): a look changes one block of a hundred. */
-type Shares = Map<number, readonly Lg[]>
+/** Cached logarithms keyed by (nT, nC). Few blocks change between evaluations. */
+type ShareCache = Map<number, readonly Lg[]>
 
-function sharesOf(margin: Ratio): Shares {
+function shareCacheFor(margin: Ratio): ShareCache {
   const key = `${margin.p}/${margin.q}`
-  const held = shares.get(key)
-  if (held !== undefined) return held
-  if (shares.size >= 16) shares.clear()
-  const fresh: Shares = new Map()
-  shares.set(key, fresh)
+  const cached = shareCaches.get(key)
+  if (cached !== undefined) return cached
+  if (shareCaches.size >= 16) shareCaches.clear()
+  const fresh: ShareCache = new Map()
+  shareCaches.set(key, fresh)
   return fresh
 }
 
-const shares = new Map<string, Shares>()
-/** Arms are at most 2²⁰ nodes; so many of their sizes are kept, some 4 MB. */
+const shareCaches = new Map<string, ShareCache>()
+/** Cache limits: arms below 2²⁰ nodes, and about 4 MB of entries. */
 const armMax = 1 << 20
-const sharesMax = 8_192
+const cacheEntriesMax = 8_192
 
-function shareLgs(block: Block, margin: Ratio, held: Shares): readonly Lg[] {
+function shareLgs(block: Block, margin: Ratio, cached: ShareCache): readonly Lg[] {
   const key = block.nT * armMax + block.nC
-  const isSmall = block.nT < armMax && block.nC < armMax
-  const known = isSmall ? held.get(key) : undefined
+  const isCacheable = block.nT < armMax && block.nC < armMax
+  const known = isCacheable ? cached.get(key) : undefined
   if (known !== undefined) return known
-  const made = rhos.map((rho) => shareLg(block, margin, rho))
-  if (held.size >= sharesMax) held.clear()
-  if (isSmall) held.set(key, made)
-  return made
+  const computed = rhos.map((rho) => shareLg(block, margin, rho))
+  if (cached.size >= cacheEntriesMax) cached.clear()
+  if (isCacheable) cached.set(key, computed)
+  return computed
 }
 
 /** The mixture of `relativeLgs`. */
-export function relative(blocks: readonly Block[], margin: Ratio, believed = 0): Lg {
-  return meanq(relativeLgs(blocks, margin, believed))
+export function relative(blocks: readonly Block[], margin: Ratio, discounted = 0): Lg {
+  return meanq(relativeLgs(blocks, margin, discounted))
 }
 
 /** Absolute e-process per ρ: x of n treated nodes failed, against a tolerance ε per node. */
@@ -96,22 +97,22 @@ export function absoluteLgs(x: number, n: number, tolerance: Ratio): readonly Lg
   return oddsOf(tolerance).map(({ failed, well }) => BigInt(x) * failed + BigInt(n - x) * well)
 }
 
-/** What one node that failed, or is well, adds per ρ; constants of a tolerance. */
+/** The contribution of one failed or healthy node per ρ. Cached per tolerance. */
 function oddsOf(tolerance: Ratio): readonly Odds[] {
   const { p: e, q: g } = tolerance
   const key = `${e}/${g}`
-  const held = odds.get(key)
-  if (held !== undefined) return held
-  const made = rhos.map((rho) => {
+  const cached = oddsCache.get(key)
+  if (cached !== undefined) return cached
+  const computed = rhos.map((rho) => {
     // p₁ = min(19/20, ρε)
     const capped = 20n * rho.p * e > 19n * rho.q * g
     const { p: s, q: t } = capped ? { p: 19n, q: 20n } : ratio(rho.p * e, rho.q * g)
     return { failed: log2q(s * g, t * e), well: log2q((t - s) * g, t * (g - e)) }
   })
-  // a policy is signed data: the number of tolerances kept is bounded
-  if (odds.size >= 64) odds.clear()
-  odds.set(key, made)
-  return made
+  // Tolerances come from external policies, so the cache must be bounded.
+  if (oddsCache.size >= 64) oddsCache.clear()
+  oddsCache.set(key, computed)
+  return computed
 }
 
 interface Odds {
@@ -119,7 +120,7 @@ interface Odds {
   readonly well: Lg
 }
 
-const odds = new Map<string, readonly Odds[]>()
+const oddsCache = new Map<string, readonly Odds[]>()
 
 /** The mixture of `absoluteLgs`. */
 export function absolute(x: number, n: number, tolerance: Ratio): Lg {
@@ -127,9 +128,9 @@ export function absolute(x: number, n: number, tolerance: Ratio): Lg {
 }
 
 /**
- * Failures of an arm that are believed away: ⌊F · n / 1000⌋ and at least one, never more than there
- * are. One operator may count for just as many, so no operator alone lifts the evidence (S102);
- * rounding up instead costs a first stage of 150 an eighth of what it sees.
+ * The number of failures discounted as possibly false: the budget's share of n, at least 1 and at
+ * most x. The operator cap is the same size, so one operator alone cannot raise the evidence
+ * (S102). Rounding up would cost a first stage of 150 nodes an eighth of its sensitivity.
  */
 export function liarBudget(x: number, n: number, budgetPpm: number): number {
   if (budgetPpm === 0) return 0
@@ -143,11 +144,11 @@ function shareLg(block: Block, margin: Ratio, rho: Ratio): Lg {
   return log2q(wC * rho.q + wT * rho.p, (wT + wC) * rho.q)
 }
 
-/** The block with the smallest π = ρ₀nT / (ρ₀nT + nC), compared crosswise. */
+/** The block with the smallest π = ρ₀nT / (ρ₀nT + nC), compared by cross-multiplication. */
 function smallestShare(blocks: readonly Block[]): Block | null {
-  let least: Block | null = null
+  let smallest: Block | null = null
   for (const block of blocks) {
-    if (least === null || block.nT * least.nC < least.nT * block.nC) least = block
+    if (smallest === null || block.nT * smallest.nC < smallest.nT * block.nC) smallest = block
   }
-  return least
+  return smallest
 }

@@ -1,3 +1,4 @@
+/** Evaluates a rollout's aggregated reports against the halt, hold and safety thresholds. */
 import type { Policy } from '../../records/authority/policy.ts'
 import { metricsOf } from '../plan/extras.ts'
 import { log2q, mixq, thresholdq, type Lg } from '../../crowd/kernel.ts'
@@ -17,112 +18,112 @@ import { isSafe, riskPpb } from './safe.ts'
 
 type Gate = Policy['gate']
 
-/** What the gate says of one fold; the same for everybody who holds the same evidence. */
+/** The gate's e-values. Nodes with the same evidence get the same result. */
 export interface Judgement {
-  /** Logarithm of Ē without silence: absence cannot be proven, so it never halts (S62). */
+  /** Logarithm of Ē without silent nodes. Silence cannot be proven, so it never halts (S62). */
   readonly haltLg: Lg
   readonly crashLg: Lg
   /** Crashes and the metrics of the policy, with their weights. */
   readonly parts: readonly Weighted[]
-  /** E_abs against the hard ceiling: answers controls that lie "failed". */
+  /** Absolute evidence against the hard ceiling. Guards against controls that fake failures. */
   readonly ceilingLg: Lg
 }
 
-/** Bounds of one policy, in logarithms. */
+/** A policy's thresholds, as logarithms. */
 export interface Thresholds {
   readonly halt: Lg
   readonly hold: Lg
-  /** A hold is left below a third of what it is entered at. */
+  /** A hold ends below this value, a third of `hold`. */
   readonly holdLeft: Lg
   readonly safe: Lg
   readonly ceiling: Lg
 }
 
-/** Judges a fold once; a fold is a value, so a fleet that shares it pays once. */
+/** Evaluates aggregated reports. They are immutable, so the result is cached. */
 export function judge(fold: Fold, rollout: Rollout): Judgement {
-  const held = judged.get(fold)
-  if (held !== undefined) return held
+  const cached = evaluationCache.get(fold)
+  if (cached !== undefined) return cached
   const { gate } = rollout.policy
-  const crashLg = crash(fold, gate)
-  const out = {
+  const crashLg = crashEvidence(fold, gate)
+  const result = {
     crashLg,
     parts: weighted(crashLg, fold, rollout),
     haltLg: combine(weighted(crashLg, fold, rollout)),
     ceilingLg: absolute(fold.x, fold.n, share(gate.hardCeilingPpm, 1_000_000))
   }
-  judged.set(fold, out)
-  return out
+  evaluationCache.set(fold, result)
+  return result
 }
 
 /**
- * Evidence that treated nodes fail too often: of all together, and half of it of each stratum
- * alone, so that a crash on one platform only is not diluted by the others (docs/gate.md §6).
+ * Evidence that treated nodes fail too often. Half the weight goes to the whole fleet and half to
+ * the individual strata, so that a crash on one platform is not diluted by the others.
  */
-function crash(fold: Fold, gate: Gate): Lg {
-  const whole = comparison(fold.blocks, fold, gate)
+function crashEvidence(fold: Fold, gate: Gate): Lg {
+  const overall = compareArms(fold.blocks, fold, gate)
   const large = fold.strata.filter(({ n }) => n >= stratumMin)
-  if (fold.strata.length < 2 || large.length === 0) return whole
-  const parts = large.map((one) =>
-    comparison(
-      fold.blocks.filter(({ stratum }) => stratum === one.stratum),
-      one,
+  if (fold.strata.length < 2 || large.length === 0) return overall
+  const parts = large.map((group) =>
+    compareArms(
+      fold.blocks.filter(({ stratum }) => stratum === group.stratum),
+      group,
       gate
     )
   )
   const count = BigInt(parts.length)
-  return mixq([count, ...parts.map(() => 1n)], [whole, ...parts], 2n * count)
+  return mixq([count, ...parts.map(() => 1n)], [overall, ...parts], 2n * count)
 }
 
-/** Crashes weigh 900 alone and 500 beside metrics, which share 400 evenly. */
+/** Crashes weigh 900, or 500 if there are metrics, which then share 400 evenly. */
 function weighted(crashLg: Lg, fold: Fold, { policy }: Rollout): readonly Weighted[] {
   const metrics = metricsOf(policy) ?? []
   if (metrics.length === 0) return [{ weight: crashWeight, lg: crashLg }]
-  const each = (1_000n - crashWeightBeside - silenceWeight) / BigInt(metrics.length)
+  const metricWeight = (1_000n - crashWeightBeside - silenceWeight) / BigInt(metrics.length)
   return [
     { weight: crashWeightBeside, lg: crashLg },
-    ...metrics.map(({ margin }, i) => ({ weight: each, lg: ladderLg(fold.readings(i), margin) }))
+    ...metrics.map(({ margin }, i) => ({ weight: metricWeight, lg: ladderLg(fold.readings(i), margin) }))
   ]
 }
 
-/** Below this many treated nodes a stratum says nothing of its own. */
+/** Minimum number of treated nodes for a stratum to be evaluated separately. */
 const stratumMin = 20
 
-function comparison(
+function compareArms(
   blocks: readonly Block[],
   { x, n }: { readonly x: number; readonly n: number },
   gate: Gate
 ): Lg {
-  // one share of an arm is believed to lie: taken off after the operator cap (S102)
-  const lies = liarBudget(x, n, gate.liarBudgetPpm)
-  const rel = relative(blocks, share(gate.rho0, 1_000), lies)
-  return both(rel, absolute(x - lies, n, share(gate.epsilonPpm, 1_000_000)))
+  // Discount possibly false reports. The operator cap has already been applied (S102).
+  const discounted = liarBudget(x, n, gate.liarBudgetPpm)
+  const rel = relative(blocks, share(gate.rho0, 1_000), discounted)
+  return both(rel, absolute(x - discounted, n, share(gate.epsilonPpm, 1_000_000)))
 }
 
-const judged = new WeakMap<Fold, Judgement>()
+const evaluationCache = new WeakMap<Fold, Judgement>()
 
-/** Ē with silence: what holds, locally, and never halts. */
+/** Ē including silent nodes. It can hold a rollout locally but never halt it. */
 export function holdLg(fold: Fold, rollout: Rollout, nowMs: number): Lg {
   const { parts, haltLg } = judge(fold, rollout)
   const silent = fold.silence(nowMs)
   if (silent.treated === 0) return haltLg
-  const held = silences.get(fold)
-  if (held?.treated === silent.treated && held.controls === silent.controls) return held.lg
+  const cached = silenceCache.get(fold)
+  if (cached?.treated === silent.treated && cached.controls === silent.controls) return cached.lg
   const { gate } = rollout.policy
   const block = { x: silent.treated, y: silent.controls, nT: fold.n, nC: fold.controlsEnrolled }
-  // who stays silent to stop a release is believed away like who says "failed"
-  const lies = liarBudget(block.x, block.nT, gate.liarBudgetPpm)
-  const rel = relative([block], share(gate.rho0, 1_000), lies)
+  // Deliberate silence is discounted in the same way as false failure reports.
+  const discounted = liarBudget(block.x, block.nT, gate.liarBudgetPpm)
+  const rel = relative([block], share(gate.rho0, 1_000), discounted)
   const enrolled = Math.max(block.x, block.nT)
-  const abs = absolute(block.x - lies, enrolled, share(gate.epsilonPpm, 1_000_000))
+  const abs = absolute(block.x - discounted, enrolled, share(gate.epsilonPpm, 1_000_000))
   const lg = combine([...parts, { weight: silenceWeight, lg: both(rel, abs) }])
-  silences.set(fold, { ...silent, lg })
+  silenceCache.set(fold, { ...silent, lg })
   return lg
 }
 
-/** The last count of silent nodes of a fold: it changes with time, but seldom. */
-const silences = new WeakMap<Fold, Silence & { readonly lg: Lg }>()
+/** Caches the result for the latest silent counts, which rarely change. */
+const silenceCache = new WeakMap<Fold, Silence & { readonly lg: Lg }>()
 
-/** "95 % sure the next step adds at most R of the fleet": `stepPpm` wide (docs/gate.md §7). */
+/** Whether a step of `stepPpm` stays within the risk budget, with 95 % confidence by default. */
 export function isNextStepSafe(
   fold: Fold,
   rollout: Rollout,
@@ -132,7 +133,7 @@ export function isNextStepSafe(
   const { gate, plan } = rollout.policy
   const controls = fold.distinctControls()
   const silent = fold.silence(step.nowMs)
-  // silence above the controls' share counts as failed: widening is pessimistic, halting is not
+  // Silence beyond the controls' rate counts as failure: widening is pessimistic, halting is not.
   const expected =
     fold.controlsEnrolled === 0 ? 0 : Math.ceil((silent.controls * fold.n) / fold.controlsEnrolled)
   const missing = Math.max(0, silent.treated - expected)
@@ -151,20 +152,20 @@ export function isNextStepSafe(
   )
 }
 
-/** HALT at 1/α, HOLD at its own bound, SAFE at 1/β: each one above the floor. */
+/** Halt at 1/α, hold at `holdAt`, safe at 1/β. Each is rounded up. */
 export function thresholds(rollout: Rollout): Thresholds {
-  const held = bounds.get(rollout)
-  if (held !== undefined) return held
+  const cached = thresholdCache.get(rollout)
+  if (cached !== undefined) return cached
   const { gate } = rollout.policy
-  const out = {
+  const result = {
     halt: thresholdq(1_000_000, gate.alphaPpm),
     hold: thresholdq(gate.holdAt, 1_000),
     holdLeft: log2q(BigInt(gate.holdAt), 3_000n),
     safe: thresholdq(1_000_000, gate.betaPpm),
     ceiling: thresholdq(10, 1)
   }
-  bounds.set(rollout, out)
-  return out
+  thresholdCache.set(rollout, result)
+  return result
 }
 
-const bounds = new WeakMap<Rollout, Thresholds>()
+const thresholdCache = new WeakMap<Rollout, Thresholds>()

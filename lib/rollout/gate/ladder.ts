@@ -1,3 +1,4 @@
+/** Tests a metric for regression by comparing treated and control nodes at several quantiles. */
 import { log2q, meanq, ratio, type Lg, type Ratio } from '../../crowd/kernel.ts'
 import type { Readings } from '../../crowd/sets/readings.ts'
 
@@ -16,7 +17,7 @@ const gains = rhos.map(({ p, q }) => log2q(p, q))
 /** Quantiles of both arms together, in thousandths. */
 const quantiles = [500, 750, 900, 975] as const
 
-/** How many of each arm reach a quantile of both. */
+/** The number of treated (`x`) and control (`y`) nodes at or above a pooled quantile. */
 export interface Rung {
   readonly threshold: number
   readonly x: number
@@ -25,7 +26,7 @@ export interface Rung {
   readonly nC: number
 }
 
-/** A bucket is one fiftieth of a natural logarithm; the margin is taken off treated ones. */
+/** A bucket is 1/50 of a natural logarithm. */
 const bucketsPerE = 50
 
 /** round(ln(1 + margin) · 50), margin in thousandths, by integers alone. */
@@ -42,49 +43,52 @@ export function lnBuckets(lg: Lg): number {
   return Number(scaled >= 0n ? (scaled + half) / whole : -((-scaled + half) / whole))
 }
 
-/** The rungs of one block: thresholds from both arms, so that labels alone decide x and y. */
-export function rungsOf({ treated, controls }: Readings, marginOf: number): readonly Rung[] {
-  const less = treated.map((bucket) => bucket - marginOf)
-  const all = [...less, ...controls].toSorted((a, b) => a - b)
-  if (all.length === 0) return []
+/**
+ * Counts one block at each quantile, after subtracting the margin from treated values. Thresholds
+ * come from the pooled arms, so x and y depend only on the arm assignment.
+ */
+export function rungsOf({ treated, controls }: Readings, margin: number): readonly Rung[] {
+  const shifted = treated.map((bucket) => bucket - margin)
+  const pooled = [...shifted, ...controls].toSorted((a, b) => a - b)
+  if (pooled.length === 0) return []
   return quantiles.map((quantile) => {
     const threshold =
-      all[Math.min(all.length - 1, Math.floor((all.length * quantile) / 1_000))] ?? 0
+      pooled[Math.min(pooled.length - 1, Math.floor((pooled.length * quantile) / 1_000))] ?? 0
     const above = (list: readonly number[]) => list.filter((bucket) => bucket >= threshold).length
     return {
       threshold,
-      x: above(less),
+      x: above(shifted),
       y: above(controls),
-      nT: less.length,
+      nT: shifted.length,
       nC: controls.length
     }
   })
 }
 
 /**
- * Evidence that a metric is worse by more than its margin (docs/gate.md §6): the relative e-process
- * without a margin of its own over the rungs of all blocks, mean over quantiles and ρ.
+ * Evidence that a metric is worse by more than its margin: the relative e-process over all blocks,
+ * averaged over quantiles and ρ.
  */
 export function ladderLg(blocks: readonly Readings[], margin: number): Lg {
   const shift = marginBuckets(margin)
-  const rungs = blocks.map((block) => rungsOf(block, shift)).filter(({ length }) => length > 0)
-  if (rungs.length === 0) return 0n
-  const lgs = quantiles.flatMap((_, q) => rhos.map((rho, i) => processLg(rungs, { q, rho, i })))
+  const blockCounts = blocks.map((block) => rungsOf(block, shift)).filter(({ length }) => length > 0)
+  if (blockCounts.length === 0) return 0n
+  const lgs = quantiles.flatMap((_, q) => rhos.map((rho, i) => processLg(blockCounts, { q, rho, i })))
   return meanq(lgs)
 }
 
 function processLg(
-  rungs: readonly (readonly Rung[])[],
+  blockCounts: readonly (readonly Rung[])[],
   { q, rho, i }: { readonly q: number; readonly rho: Ratio; readonly i: number }
 ): Lg {
   let sum = 0n
-  for (const block of rungs) {
-    const rung = block[q]
-    if (rung === undefined || rung.x + rung.y === 0) continue
-    const wT = BigInt(rung.nT)
-    const wC = BigInt(rung.nC)
+  for (const block of blockCounts) {
+    const counts = block[q]
+    if (counts === undefined || counts.x + counts.y === 0) continue
+    const wT = BigInt(counts.nT)
+    const wC = BigInt(counts.nC)
     const cost = log2q(wC * rho.q + wT * rho.p, (wT + wC) * rho.q) + 1n
-    sum += BigInt(rung.x) * (gains[i] ?? 0n) - BigInt(rung.x + rung.y) * cost
+    sum += BigInt(counts.x) * (gains[i] ?? 0n) - BigInt(counts.x + counts.y) * cost
   }
   return sum
 }

@@ -1,14 +1,15 @@
+/** Tests whether the reports so far justify widening a rollout to its next stage. */
 import { log2q, meanq, type Lg } from '../../crowd/kernel.ts'
 
-/** What SAFE of the next step is judged by: each node once (docs/gate.md §7). */
+/** Input of the test. Each node is counted once. */
 export interface SafeInput {
   /** Failed treated nodes, and treated nodes whose in-bake checkpoints are complete. */
   readonly x: number
   readonly n: number
-  /** Failed controls and controls. */
+  /** Failed controls, out of `nC`. */
   readonly y: number
   readonly nC: number
-  /** Width of the next step, and what it may cost, in parts per million and per billion. */
+  /** Width of the next step. `riskPpb` is the share of the fleet it may break. */
   readonly stepPpm: number
   readonly riskPpb: number
   readonly epsilonPpm: number
@@ -26,8 +27,8 @@ export function riskPpb(riskPerStagePpm: number, nodes: number): number {
 }
 
 /**
- * The failure rate the next step must be below, in parts per billion; null when even the failure
- * of all of it stays within the risk.
+ * The highest acceptable failure rate of the next step, in parts per billion. Null if even a total
+ * failure stays within the risk budget.
  */
 function safeBound(input: SafeInput): bigint | null {
   const delta = (BigInt(input.riskPpb) * 1_000_000n) / BigInt(Math.max(1, input.stepPpm))
@@ -40,8 +41,8 @@ function safeBound(input: SafeInput): bigint | null {
       : (BigInt(input.rho0) * BigInt(2 * input.y + 1) * billion) /
         (1_000n * 2n * BigInt(input.nC + 1))
   const u = (control > epsilon ? control : epsilon) + delta
-  const most = 999_000_000n
-  return u > most ? most : u
+  const max = 999_000_000n
+  return u > max ? max : u
 }
 
 /** Logarithm of the evidence that the next step is safe. */

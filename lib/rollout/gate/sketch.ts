@@ -3,18 +3,17 @@ import { exp2q, log2q, type Lg } from '../../crowd/kernel.ts'
 import { lnBuckets } from './ladder.ts'
 
 /** Width of a cell: values in one differ by at most 4 %, so a quantile is within 2 %. */
-const width: Lg = log2q(104n, 100n)
+const cellWidth: Lg = log2q(104n, 100n)
 
 /**
- * Quantiles of one metric on one node, in little memory: counts by the logarithm of whole numbers
- * (microseconds, bytes). Two halves merge to the same sketch. It never leaves the node; what is
- * told is one bucket (docs/gate.md §2).
+ * A compact, mergeable log-scale histogram of one metric's integer readings (such as microseconds
+ * or bytes). It stays on the node; only a before/after bucket is published.
  */
 export class Sketch {
   readonly #cells = new Map<number, number>()
   #count = 0
 
-  /** The counts by cell, to be kept in a file; `of` takes them back. */
+  /** The counts per cell, for persistence. `of` restores them. */
   cells(): [number, number][] {
     return [...this.#cells]
   }
@@ -32,10 +31,10 @@ export class Sketch {
     return this.#count
   }
 
-  /** Takes in a whole number of at least 0. */
+  /** Adds a non-negative integer reading. */
   add(value: number): void {
     assert(Number.isSafeInteger(value) && value >= 0, 'a reading is a whole number')
-    const cell = Number(log2q(BigInt(value) + 1n, 1n) / width)
+    const cell = Number(log2q(BigInt(value) + 1n, 1n) / cellWidth)
     this.#cells.set(cell, (this.#cells.get(cell) ?? 0) + 1)
     this.#count++
   }
@@ -47,19 +46,19 @@ export class Sketch {
     this.#count += other.#count
   }
 
-  /** Logarithm of the value at a quantile in thousandths; null of nothing. */
+  /** Logarithm of the value at a quantile (in thousandths). Null if the sketch is empty. */
   quantileLg(quantile: number): Lg | null {
     if (this.#count === 0) return null
     const rank = Math.min(this.#count - 1, Math.floor((this.#count * quantile) / 1_000))
     let seen = 0
     for (const cell of [...this.#cells.keys()].toSorted((a, b) => a - b)) {
       seen += this.#cells.get(cell) ?? 0
-      if (seen > rank) return BigInt(cell) * width + width / 2n
+      if (seen > rank) return BigInt(cell) * cellWidth + cellWidth / 2n
     }
     return null
   }
 
-  /** The same as a number, for people. */
+  /** The value at a quantile, for display. */
   quantile(quantile: number): number | null {
     const lg = this.quantileLg(quantile)
     if (lg === null) return null
@@ -70,13 +69,13 @@ export class Sketch {
   }
 }
 
-/** Readings of a rate: their sum in `scale` parts, and how many. */
+/** The sum of a rate's readings, in units of 1/`scale`, and their count. */
 interface RateSum {
   readonly sum: number
   readonly count: number
 }
 
-/** As `bucketOf` for the mean of a rate; half an event more, so that none before is no division. */
+/** Like `bucketOf`, for the mean of a rate. Adds half an event to avoid dividing by zero. */
 export function rateBucketOf(
   before: RateSum,
   after: RateSum,
@@ -91,17 +90,17 @@ export function rateBucketOf(
 }
 
 /**
- * Bucket of ln(after / before) at one quantile, larger is worse. Null: readings before and none
- * after, which counts as the worst there is; undefined: too few before, no data in either arm.
+ * The bucket of ln(after / before) at one quantile; larger is worse. Null if readings stopped,
+ * which counts as the worst value. Undefined if the baseline has too few readings.
  */
 export function bucketOf(
   before: Sketch,
   after: Sketch,
   { quantile, bad, denMin }: { quantile: number; bad: 'up' | 'down'; denMin: number }
 ): number | null | undefined {
-  const was = before.quantileLg(quantile)
-  if (before.count < denMin || was === null) return undefined
-  const is = after.quantileLg(quantile)
-  if (is === null) return null
-  return lnBuckets(bad === 'up' ? is - was : was - is)
+  const beforeLg = before.quantileLg(quantile)
+  if (before.count < denMin || beforeLg === null) return undefined
+  const afterLg = after.quantileLg(quantile)
+  if (afterLg === null) return null
+  return lnBuckets(bad === 'up' ? afterLg - beforeLg : beforeLg - afterLg)
 }

@@ -1,13 +1,14 @@
+/** The default rollout policy. */
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 
-/** Outcomes are said at these ages: 5 min, 15 min, 1 h, 4 h and 24 h (docs/gate.md §2). */
+/** Nodes report outcomes at these times after switching. */
 const defaultCheckpointsMs: readonly number[] = [5 * MINUTE, 15 * MINUTE, HOUR, 4 * HOUR, DAY]
 
-/** Reporters of a rollout: what a node keeps is bounded whatever is signed. */
+/** Bounds the evidence a node stores per rollout, regardless of the signed policy. */
 export const reportersPerRolloutMax = 14_400
 
-/** The defaults of docs/gate.md §12. A preset adds the plan, a file changes single values. */
+/** A preset replaces the plan, and a policy file overrides individual values. */
 export const defaultPolicy: Policy = {
   how: {
     level: 'auto',

@@ -4,12 +4,12 @@ import type { Policy } from '../../records/authority/policy.ts'
 import type { Ext } from '../../records/codec/lists.ts'
 
 /**
- * What a policy says beyond its fixed fields, in critical extensions: a node that cannot read one
- * holds. Tag 1 lists metrics, tag 2 fixed thresholds; all numbers big-endian.
+ * Encodes metrics (tag 1) and fixed thresholds (tag 2) as policy extensions, with big-endian
+ * numbers. Both are critical: a node that cannot read one holds the release.
  */
 const { metrics: metricsTag, stops: stopsTag } = policyTags
 
-/** A metric beside success and failure, reported as one small number per node. */
+/** A metric compared between the arms, reported as one small number per node. */
 export interface MetricSpec {
   readonly name: string
   readonly kind: 'rate' | 'latency' | 'number'
@@ -17,17 +17,17 @@ export interface MetricSpec {
   readonly margin: number
   /** Which direction is worse. */
   readonly bad: 'up' | 'down'
-  /** Below so many readings before the release the node has no data, in either arm. */
+  /** The minimum number of baseline readings a node needs to report this metric. */
   readonly denMin: number
 }
 
-/** A fixed threshold as hawkBit, AWS and Argo have them: it holds, and never halts. */
+/** A fixed threshold, as in hawkBit or Argo. It can hold a rollout but never halt it. */
 export interface ExtraStop {
   readonly what: 'failed' | 'silent'
-  /** More than this share of the treated, in ppm, or more than so many. */
+  /** The limit as a share of treated nodes. Either this or `count` is set. */
   readonly sharePpm: number | null
   readonly count: number | null
-  /** Treated that must have enrolled before it means anything. */
+  /** The threshold applies once this many treated nodes have enrolled. */
   readonly minSample: number
 }
 
@@ -35,17 +35,17 @@ export const metricsMax = 5
 const stopsMax = 8
 const kinds = ['rate', 'latency', 'number'] as const
 
-/** The metrics of a policy; null where they cannot be read, and everybody holds. */
+/** The policy's metrics, or null if they cannot be decoded. */
 export function metricsOf({ ext }: Policy): readonly MetricSpec[] | null {
-  return read(ext, metricsTag, readMetric, metricsMax)
+  return readExtension(ext, metricsTag, readMetric, metricsMax)
 }
 
-/** The fixed thresholds of a policy; null where they cannot be read. */
+/** The policy's fixed thresholds, or null if they cannot be decoded. */
 export function stopsOf({ ext }: Policy): readonly ExtraStop[] | null {
-  return read(ext, stopsTag, readStop, stopsMax)
+  return readExtension(ext, stopsTag, readStop, stopsMax)
 }
 
-/** The policy with these extras, in place of those it had. */
+/** Returns the policy with its metrics and thresholds replaced. */
 export function withExtras(
   policy: Policy,
   extras: { readonly metrics: readonly MetricSpec[]; readonly stops: readonly ExtraStop[] }
@@ -55,35 +55,35 @@ export function withExtras(
     { tag: metricsTag, list: extras.metrics.map(writeMetric) },
     { tag: stopsTag, list: extras.stops.map(writeStop) }
   ]
-  const own = parts
+  const encoded = parts
     .filter(({ list }) => list.length > 0)
     .map(({ tag, list }) => ({ tag, bytes: concat([Uint8Array.of(list.length), ...list]) }))
-  return { ...policy, ext: [...own, ...others].toSorted((a, b) => a.tag - b.tag) }
+  return { ...policy, ext: [...encoded, ...others].toSorted((a, b) => a.tag - b.tag) }
 }
 
-type ReadOne<T> = (view: DataView, at: number) => { readonly value: T; readonly end: number } | null
+type ReadEntry<T> = (view: DataView, offset: number) => { readonly value: T; readonly end: number } | null
 
-function read<T>(
+function readExtension<T>(
   ext: readonly Ext[],
   tag: number,
-  readOne: ReadOne<T>,
-  most: number
+  readEntry: ReadEntry<T>,
+  max: number
 ): readonly T[] | null {
-  const found = ext.find((one) => one.tag === tag)
+  const found = ext.find((entry) => entry.tag === tag)
   if (found === undefined) return []
   const { bytes } = found
   const view = new DataView(bytes.buffer, bytes.byteOffset, bytes.byteLength)
   const count = bytes[0] ?? 0
-  if (count < 1 || count > most) return null
-  const out: T[] = []
-  let at = 1
+  if (count < 1 || count > max) return null
+  const values: T[] = []
+  let offset = 1
   for (let i = 0; i < count; i++) {
-    const one = at < bytes.byteLength ? readOne(view, at) : null
-    if (one === null) return null
-    out.push(one.value)
-    at = one.end
+    const entry = offset < bytes.byteLength ? readEntry(view, offset) : null
+    if (entry === null) return null
+    values.push(entry.value)
+    offset = entry.end
   }
-  return at === bytes.byteLength ? out : null
+  return offset === bytes.byteLength ? values : null
 }
 
 function writeMetric({ name, kind, margin, bad, denMin }: MetricSpec): Bytes {
@@ -97,26 +97,25 @@ function writeMetric({ name, kind, margin, bad, denMin }: MetricSpec): Bytes {
   return concat([Uint8Array.of(text.byteLength), text, fixed])
 }
 
-const readMetric: ReadOne<MetricSpec> = (view, from) => {
+const readMetric: ReadEntry<MetricSpec> = (view, from) => {
   const size = view.getUint8(from)
   const end = from + 1 + size + 8
   if (size < 1 || size > 32 || end > view.byteLength) return null
   const name = toText(new Uint8Array(view.buffer, view.byteOffset + from + 1, size))
-  const at = from + 1 + size
-  const kind = kinds[view.getUint8(at)]
-  const bad = view.getUint8(at + 1)
+  const offset = from + 1 + size
+  const kind = kinds[view.getUint8(offset)]
+  const bad = view.getUint8(offset + 1)
   if (kind === undefined || bad > 1 || !isMetricName(name)) return null
   const value = {
     name,
     kind,
-    margin: view.getUint16(at + 2),
+    margin: view.getUint16(offset + 2),
     bad: bad === 0 ? ('up' as const) : ('down' as const),
-    denMin: view.getUint32(at + 4)
+    denMin: view.getUint32(offset + 4)
   }
   return value.margin <= 1_000 && value.denMin >= 1 ? { value, end } : null
 }
 
-/** Names are for people and for the app that reports them. */
 export function isMetricName(name: string): boolean {
   return /^[a-z][a-z0-9._-]{0,31}$/.test(name)
 }
@@ -131,14 +130,14 @@ function writeStop({ what, sharePpm, count, minSample }: ExtraStop): Bytes {
   return bytes
 }
 
-const readStop: ReadOne<ExtraStop> = (view, at) => {
-  const end = at + 10
-  if (end > view.byteLength || view.getUint8(at) > 1 || view.getUint8(at + 1) > 1) return null
-  const value = view.getUint32(at + 2)
-  const isShare = view.getUint8(at + 1) === 0
-  const minSample = view.getUint32(at + 6)
+const readStop: ReadEntry<ExtraStop> = (view, offset) => {
+  const end = offset + 10
+  if (end > view.byteLength || view.getUint8(offset) > 1 || view.getUint8(offset + 1) > 1) return null
+  const value = view.getUint32(offset + 2)
+  const isShare = view.getUint8(offset + 1) === 0
+  const minSample = view.getUint32(offset + 6)
   if (minSample < 1 || (isShare && value > 1_000_000)) return null
-  const what = view.getUint8(at) === 0 ? ('failed' as const) : ('silent' as const)
+  const what = view.getUint8(offset) === 0 ? ('failed' as const) : ('silent' as const)
   const stop = {
     what,
     sharePpm: isShare ? value : null,
@@ -148,12 +147,12 @@ const readStop: ReadOne<ExtraStop> = (view, at) => {
   return { value: stop, end }
 }
 
-/** Whether a fixed threshold is passed: strictly, as hawkBit and Argo count; nobody is no share. */
+/** Whether a threshold is strictly exceeded. Always false below the minimum sample. */
 export function isPassed(
   { sharePpm, count, minSample }: ExtraStop,
-  have: { readonly bad: number; readonly of: number }
+  counts: { readonly bad: number; readonly of: number }
 ): boolean {
-  if (have.of < minSample) return false
-  if (sharePpm !== null) return have.bad * 1_000_000 > sharePpm * have.of
-  return have.bad > (count ?? 0)
+  if (counts.of < minSample) return false
+  if (sharePpm !== null) return counts.bad * 1_000_000 > sharePpm * counts.of
+  return counts.bad > (count ?? 0)
 }

@@ -1,3 +1,4 @@
+/** Reads the metrics, fixed thresholds and strata of a policy file. */
 import { strataMax, stratumBytesMax } from '../../records/authority/strata.ts'
 import { isMetricName, metricsMax, type ExtraStop, type MetricSpec } from './extras.ts'
 import { readSelector } from './selector.ts'
@@ -12,7 +13,7 @@ import {
   Section
 } from './values.ts'
 
-/** `gate.metrics`: what is compared beside success and failure. */
+/** Reads `gate.metrics`: the metrics compared in addition to failures. */
 export function readMetrics(value: unknown, path: string): readonly MetricSpec[] {
   const list = readList(value, path)
   if (list.length > metricsMax) refuse(path, `at most ${metricsMax}, have ${list.length}`)
@@ -20,7 +21,7 @@ export function readMetrics(value: unknown, path: string): readonly MetricSpec[]
 }
 
 function readMetric(entry: Section): MetricSpec {
-  const out = {
+  const metric = {
     name: entry.get('name', '', readText),
     kind: entry.get<MetricSpec['kind']>('kind', 'number', oneOf(['rate', 'latency', 'number'])),
     margin: Math.round(entry.get('margin', 100_000, readShare) / 1_000),
@@ -29,12 +30,12 @@ function readMetric(entry: Section): MetricSpec {
   }
   refuseNames(entry, { weight: 'crashes count for half, and metrics share the rest evenly' })
   entry.end()
-  if (!isMetricName(out.name)) refuse(entry.at('name'), 'must be lower case, like "p95"')
-  if (out.denMin < 1) refuse(entry.at('denMin'), 'must be at least 1')
-  return out
+  if (!isMetricName(metric.name)) refuse(entry.at('name'), 'must be lower case, like "p95"')
+  if (metric.denMin < 1) refuse(entry.at('denMin'), 'must be at least 1')
+  return metric
 }
 
-/** `extraStop`: fixed thresholds, as hawkBit and AWS have them; they hold and never halt. */
+/** Reads `extraStop`: fixed thresholds that hold a rollout. */
 export function readStops(value: unknown, path: string): readonly ExtraStop[] {
   const list = readList(value, path)
   if (list.length > 8) refuse(path, `at most 8, have ${list.length}`)
@@ -43,29 +44,29 @@ export function readStops(value: unknown, path: string): readonly ExtraStop[] {
 
 function readStop(entry: Section): ExtraStop {
   entry.get('action', 'hold', oneOf(['hold']))
-  const out = {
+  const stop = {
     what: entry.get<ExtraStop['what']>('what', 'failed', oneOf(['failed', 'silent'])),
     sharePpm: entry.get<number | null>('share', null, readShare),
     count: entry.get<number | null>('count', null, readCount),
     minSample: entry.get('minSample', 1, readCount)
   }
-  refuseNames(entry, { types: 'say `what`: "failed" or "silent"' })
+  refuseNames(entry, { types: 'use `what`: "failed" or "silent"' })
   entry.end()
-  if ((out.sharePpm === null) === (out.count === null)) {
-    refuse(entry.path, 'has a share or a count, one of them')
+  if ((stop.sharePpm === null) === (stop.count === null)) {
+    refuse(entry.path, 'needs exactly one of share and count')
   }
-  if (out.minSample < 1) refuse(entry.at('minSample'), 'must be at least 1')
-  return out
+  if (stop.minSample < 1) refuse(entry.at('minSample'), 'must be at least 1')
+  return stop
 }
 
-/** `gate.strata`: tests of labels, whose nodes are compared among themselves. */
+/** Reads `gate.strata`: selectors for groups of nodes that are compared separately. */
 export function readStrata(value: unknown, path: string): readonly string[] {
-  const tests = readList(value, path).map((one, i) => {
-    const text = readText(one, `${path}[${i}]`).trim()
-    const isRead = text.length <= stratumBytesMax && readSelector(text) !== null
-    return isRead ? text : refuse(`${path}[${i}]`, `"${text}" is not like "site = a"`)
+  const selectors = readList(value, path).map((item, i) => {
+    const text = readText(item, `${path}[${i}]`).trim()
+    const isValid = text.length <= stratumBytesMax && readSelector(text) !== null
+    return isValid ? text : refuse(`${path}[${i}]`, `"${text}" is not like "site = a"`)
   })
-  if (tests.length > strataMax) refuse(path, `at most ${strataMax}, have ${tests.length}`)
-  if (new Set(tests).size < tests.length) refuse(path, 'two are the same')
-  return tests
+  if (selectors.length > strataMax) refuse(path, `at most ${strataMax}, have ${selectors.length}`)
+  if (new Set(selectors).size < selectors.length) refuse(path, 'two are the same')
+  return selectors
 }

@@ -12,7 +12,7 @@ import {
   Section
 } from './values.ts'
 
-/** The list that is signed: the preset's with the file's bakes and quotas, or the file's own. */
+/** Reads a policy file's stages: its own list, or the preset's with the file's overrides. */
 export function readPlan(
   file: Section,
   base: Policy,
@@ -40,7 +40,7 @@ export function readPlan(
     ? listed.map((entry, i) => readStage(new Section(entry, `stages[${i}]`), options.nodes))
     : base.plan.stages
   if (drafts[0]?.approve === 1) {
-    refuse('stages[0].approve', 'who signs the release opens its first stage: say `start`')
+    refuse('stages[0].approve', 'signing the release approves its first stage: use `start` to delay it')
   }
   const counted = drafts.map((draft, i) => ({
     ...draft,
@@ -54,15 +54,15 @@ export function readPlan(
   return { ...base, plan: { ...plan, nodes, small: false, members: 0, stages } }
 }
 
-/** A share of the fleet, or so many nodes of it: what is signed is the share. */
+/** A stage is sized by share or by node count. A count is converted to a share for signing. */
 function readStage(entry: Section, nodes: number): StageDraft {
   const share = entry.get<number | null>('share', null, readShare)
   const count = entry.get<number | null>('count', null, readCount)
-  if (share !== null && count !== null) refuse(entry.path, 'has a share or a count, one of them')
+  if (share !== null && count !== null) refuse(entry.path, 'needs exactly one of share and count')
   if (count !== null && (count < 1 || count > nodes)) {
     refuse(entry.at('count'), `is between 1 and the ${nodes} nodes of the fleet`)
   }
-  const out = {
+  const stage = {
     who: 0,
     sharePpm: share ?? Math.ceil(((count ?? 0) * PPM) / nodes),
     bakeMs: entry.get('bake', 60 * MINUTE, readDuration),
@@ -71,16 +71,16 @@ function readStage(entry: Section, nodes: number): StageDraft {
     approve: entry.get('approve', 0, readApprove)
   }
   refuseNames(entry, {
-    labels: 'a hash says who is in a stage: say `selector` for whom the release is',
+    labels: 'nodes are assigned to stages by hash: use `selector` to target the release',
     rank: 'plan `small` goes by rank',
     perMinute: 'say `rate.perMinute`, for all stages',
     window: 'say `windows`, for all stages'
   })
   entry.end()
-  return out
+  return stage
 }
 
-/** Who must agree before a stage opens; how many signers are a quorum the trust says. */
+/** Reads the approval a stage needs before it opens. The trust defines the quorum. */
 function readApprove(value: unknown, path: string): number {
   return ['none', 'quorum', 'manual'].indexOf(oneOf(['none', 'quorum', 'manual'])(value, path))
 }

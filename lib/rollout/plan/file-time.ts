@@ -1,3 +1,4 @@
+/** Reads the timing fields of a policy file. */
 import type { Policy } from '../../records/authority/policy.ts'
 import {
   inOta,
@@ -11,15 +12,15 @@ import {
 } from './values.ts'
 import { readWindows } from './weekly.ts'
 
-/** Unix ms of a time as people write it, in the clock and zone of the reader; null: it is none. */
+/** Parses a time to unix ms, using the caller's clock and zone. Returns null if invalid. */
 export type MomentOf = (text: string) => number | null
 
-/** Deadlines, retries, and when a release begins, ends and rests. */
-export function readTime(file: Section, base: Policy, momentOf: MomentOf): Policy['time'] {
+/** Reads deadlines, retries, start and end times, and maintenance windows. */
+export function readTime(file: Section, base: Policy, parseTime: MomentOf): Policy['time'] {
   const { time, gate } = base
   const deadlines = file.section('deadlines')
   const retry = file.section('retry')
-  const out: Policy['time'] = {
+  const timing: Policy['time'] = {
     downloadMs: deadlines.get('download', time.downloadMs, readDuration),
     migrateMs: deadlines.get('migrate', time.migrateMs, readDuration),
     startMs: deadlines.get('start', time.startMs, readDuration),
@@ -29,41 +30,41 @@ export function readTime(file: Section, base: Policy, momentOf: MomentOf): Polic
       time.trialMs,
       only(time.trialMs, readDuration, inOta('handover.observe'))
     ),
-    // a report is late by one first checkpoint, so that shortened plans notice silence sooner
+    // Defaults to the first checkpoint, so that shortened plans detect silence sooner.
     reportMs: deadlines.get('report', gate.checkpointsMs[0] ?? time.reportMs, readDuration),
     retryHost: retry.get('host', time.retryHost, (value, path) => {
       const tries = readCount(value, path)
       return tries <= 3 ? tries : refuse(path, 'a node tries three times at most')
     }),
-    retryTimedOut: retry.get('timedOut', 2, only(2, readCount, 'who was not ready has failed')),
+    retryTimedOut: retry.get('timedOut', 2, only(2, readCount, 'a start that times out counts as a failure')),
     maxParallel: file.get('maxParallel', 0, only(0, readCount, 'say `rate.perMinute`')),
-    startAtMs: file.get('start', 0, readMoment(momentOf)),
-    endAtMs: file.get('end', 0, readMoment(momentOf)),
+    startAtMs: file.get('start', 0, timestampReader(parseTime)),
+    endAtMs: file.get('end', 0, timestampReader(parseTime)),
     endBehavior: file.get('endBehavior', time.endBehavior, stopOnly),
     windows: file.get('windows', [], readWindows),
-    endOfLifeMs: file.get('endOfLife', 0, only(0, readMoment(momentOf), endless))
+    endOfLifeMs: file.get('endOfLife', 0, only(0, timestampReader(parseTime), unsupported))
   }
   retry.get('backoff', '2x', oneOf(['2x']))
   deadlines.end()
   retry.end()
-  return out
+  return timing
 }
 
-const endless = 'nobody is cut off: leave it out'
+const unsupported = 'is not supported: leave it out'
 
-/** 2001: what is below it was meant in seconds, and would hold nobody. */
-const unixMsLeast = 1_000_000_000_000
+/** September 2001. A smaller timestamp was probably given in seconds. */
+const minUnixMs = 1_000_000_000_000
 
 /** A time as text, or in unix ms; null or 0 for none. */
-function readMoment(momentOf: MomentOf): (value: unknown, path: string) => number {
+function timestampReader(parseTime: MomentOf): (value: unknown, path: string) => number {
   return (value, path) => {
     if (value === null) return 0
     if (typeof value === 'number') {
       const atMs = readCount(value, path)
-      if (atMs === 0 || atMs >= unixMsLeast) return atMs
+      if (atMs === 0 || atMs >= minUnixMs) return atMs
       return refuse(path, `${value} is long past in unix ms: write a time as text`)
     }
-    const atMs = typeof value === 'string' ? momentOf(value) : null
+    const atMs = typeof value === 'string' ? parseTime(value) : null
     return atMs ?? wrong(value, path, 'a time like "2026-11-21T18:00:00Z"')
   }
 }
@@ -71,5 +72,5 @@ function readMoment(momentOf: MomentOf): (value: unknown, path: string) => numbe
 const stopOnly = only<Policy['time']['endBehavior']>(
   'stop',
   oneOf(['stop', 'cancel', 'force']),
-  'what is under way ends by itself: to end more, `ota-publish abort`'
+  'upgrades in progress always finish: to cancel them, run `ota-publish abort`'
 )

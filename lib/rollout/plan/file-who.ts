@@ -1,24 +1,25 @@
+/** Reads the fields of a policy file that determine which nodes a release is for. */
 import type { Bytes } from '../../base/bytes.ts'
 import type { OrderBound, Policy, Waypoint } from '../../records/authority/policy.ts'
 import { readSelector } from './selector.ts'
 import { readCount, readList, readText, refuse, refuseNames, Section } from './values.ts'
 
-/** A release that a file names by label or id, as the reader's home knows it. */
+/** A release that a policy file refers to by label or id. */
 export interface NamedRelease {
   readonly id: Bytes
   readonly order: OrderBound
 }
 
-/** Finds a release by the word of a file; throws `USAGE` where there is none. */
-export type FindRelease = (word: string) => NamedRelease
+/** Resolves a label or id. Throws `USAGE` if there is no such release. */
+export type FindRelease = (reference: string) => NamedRelease
 
-/** Without a home that follows a network nothing has a name. */
-export const nothingKnown: FindRelease = (word) =>
-  refuse('', `names the release "${word}", and no network is followed here`)
+/** The resolver used when no network is available. It rejects every name. */
+export const nothingKnown: FindRelease = (reference) =>
+  refuse('', `names the release "${reference}", and no network is followed here`)
 
 const waypointsMax = 16
 
-/** For whom a release is: what it requires, labels, and where its nodes must come from. */
+/** Reads requirements, selector, `from` range, barriers and dead ends. */
 export function readWho(file: Section, base: Policy, find: FindRelease): Policy['who'] {
   const requires = file.section('requires')
   const [protoLow, protoHigh] = requires.get('protocol', [1, 255] as const, readRange)
@@ -32,8 +33,8 @@ export function readWho(file: Section, base: Policy, find: FindRelease): Policy[
   return {
     selector: file.get('selector', '', (value, path) => {
       const text = readText(value, path).trim()
-      const isRead = text === '' || readSelector(text) !== null
-      return isRead ? text : refuse(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
+      const isValid = text === '' || readSelector(text) !== null
+      return isValid ? text : refuse(path, `"${text}" is not like "site = a and rack in (1, 2)"`)
     }),
     from: readFrom(file, find),
     barriers: file.get('barriers', [], (value, path) => readWaypoints(value, path, find)),
@@ -42,7 +43,7 @@ export function readWho(file: Section, base: Policy, find: FindRelease): Policy[
   }
 }
 
-/** `{ min, max }`: who runs a release in between may take this one. */
+/** Reads `{ min, max }`: the range of releases that may upgrade to this one. */
 function readFrom(file: Section, find: FindRelease): Policy['who']['from'] {
   const from = file.section('from')
   const order = (key: 'min' | 'max'): OrderBound | null =>
@@ -58,17 +59,17 @@ function readWaypoints(value: unknown, path: string, find: FindRelease): readonl
   const list = readList(value, path)
   if (list.length > waypointsMax) refuse(path, `at most ${waypointsMax}, have ${list.length}`)
   return list.map((entry, i) => {
-    const one = new Section(entry, `${path}[${i}]`)
-    const word = one.get('release', '', readText)
-    const out = { release: find(word).id, reason: one.get('reason', '', readText) }
-    one.end()
-    return out
+    const item = new Section(entry, `${path}[${i}]`)
+    const reference = item.get('release', '', readText)
+    const waypoint = { release: find(reference).id, reason: item.get('reason', '', readText) }
+    item.end()
+    return waypoint
   })
 }
 
-/** Names of eras that must be in force: the release has no longer what was before them. */
+/** Reads the eras that must be active because the release dropped the earlier behaviour. */
 function readEras(value: unknown, path: string): readonly string[] {
-  const names = readList(value, path).map((one) => readText(one, path))
+  const names = readList(value, path).map((item) => readText(item, path))
   const areNames = names.every((name) => /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name))
   if (names.length > 16 || !areNames) refuse(path, 'must be up to 16 names of eras')
   return [...new Set(names)]
@@ -76,8 +77,8 @@ function readEras(value: unknown, path: string): readonly string[] {
 
 /** Lowest and highest protocol version. */
 function readRange(value: unknown, path: string): readonly [number, number] {
-  const [low, high, ...more] = readList(value, path).map((one) => readCount(one, path))
-  if (low === undefined || high === undefined || more.length > 0) {
+  const [low, high, ...rest] = readList(value, path).map((item) => readCount(item, path))
+  if (low === undefined || high === undefined || rest.length > 0) {
     return refuse(path, 'must be the lowest and the highest version')
   }
   if (low < 1 || high < low || high > 255) {

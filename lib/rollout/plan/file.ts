@@ -1,3 +1,4 @@
+/** Converts a parsed policy file into the policy that is signed with a release. */
 import type { Policy } from '../../records/authority/policy.ts'
 import { withStrata } from '../../records/authority/strata.ts'
 import { readAssent, withAssentOf } from '../assent/file.ts'
@@ -27,7 +28,7 @@ import {
   inOta
 } from './values.ts'
 
-/** What a policy file says: the signed policy, and the fields of the release body beside it. */
+/** The policy, and the release fields that a policy file can also set. */
 export interface PolicyFile {
   readonly policy: Policy
   /** Null where the file leaves it to the command line. */
@@ -39,15 +40,15 @@ export interface PolicyFile {
 }
 
 /**
- * A policy from a plain object (JSON or TOML) with the names of docs/policy.md; what is absent
- * takes its default, or the value of the preset. Throws `POLICY_INVALID` with the path of the bad
- * field: an unknown name, a NaN or 0.1 where 10 % was meant must never widen anything (S57).
+ * Reads a parsed JSON or TOML policy. Missing fields come from the preset or the defaults. Throws
+ * `POLICY_INVALID` with the field's path: an unknown name, a NaN or an ambiguous share must never
+ * widen a rollout (S57).
  */
 export function readPolicyFile(
   value: unknown,
   counted: { readonly nodes: number },
   find = nothingKnown,
-  momentOf: MomentOf = () => null
+  parseTime: MomentOf = () => null
 ): PolicyFile {
   const file = new Section(value, '')
   const size = file.get<number | null>('nodes', null, readSize)
@@ -60,8 +61,8 @@ export function readPolicyFile(
     fixes: file.get('fixes', null, readOptional),
     floor: file.get('floor', null, readOptional)
   }
-  const words = ['standard', 'short', 'small', 'urgent', 'custom'] as const
-  const preset = file.get('plan', presetFor(census.nodes), oneOf(words))
+  const presets = ['standard', 'short', 'small', 'urgent', 'custom'] as const
+  const preset = file.get('plan', presetFor(census.nodes), oneOf(presets))
   const base = preset === 'custom' ? defaultPolicy : compilePlan(preset, census)
   const gateFile = file.section('gate')
   const metrics = gateFile.get('metrics', [], readMetrics)
@@ -80,32 +81,32 @@ export function readPolicyFile(
     ...policy,
     halt: readHalt(file, base),
     others: readOthers(file, base),
-    time: readTime(file, { ...base, gate }, momentOf),
+    time: readTime(file, { ...base, gate }, parseTime),
     who: readWho(file, base, find),
     health: readHealth(file.section('health'), base)
   }
-  const assent = readAssent(file, plain.others, plain.plan.nodes)
+  const approval = readAssent(file, plain.others, plain.plan.nodes)
   const { selector } = plain.who
   if (selector !== '' && plain.plan.small) {
     refuse('selector', 'plan small asks every member in turn: take plan short, or give `stages`')
   }
   if (selector !== '' && size === null) refuse('selector', 'say in `nodes` how many it chooses')
   if (plain.plan.small) {
-    const compares = 'plan small compares nobody: take plan short, or leave them out'
-    if (strata.length > 0) refuse('gate.strata', compares)
-    if (metrics.length > 0) refuse('gate.metrics', compares)
+    const reason = 'plan small has no controls: use plan short, or leave them out'
+    if (strata.length > 0) refuse('gate.strata', reason)
+    if (metrics.length > 0) refuse('gate.metrics', reason)
     if (stops.length > 0)
       refuse('extraStop', 'plan small halts at the second failure: leave it out')
   }
-  const divided = { ...plain, ext: withStrata(plain.ext, strata) }
-  const whole = withAssentOf(withExtras(divided, { metrics, stops }), assent)
-  readLater(file)
+  const stratified = { ...plain, ext: withStrata(plain.ext, strata) }
+  const complete = withAssentOf(withExtras(stratified, { metrics, stops }), approval)
+  readReserved(file)
   file.end()
-  checkPolicy(whole, head.kind ?? 'code')
-  return { policy: whole, ...head }
+  checkPolicy(complete, head.kind ?? 'code')
+  return { policy: complete, ...head }
 }
 
-/** As every record has it. */
+/** Channel names follow the same rules as names in signed records. */
 function readChannel(value: unknown, path: string): string | null {
   const name = readOptional(value, path)
   if (name === null || /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) return name
@@ -139,7 +140,7 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
   )
   // The outcome window opens with the first report, so shortened checkpoints shorten it too.
   const first = checkpointsMs[0] ?? gate.windowsOpenMs
-  const out: Policy['gate'] = {
+  const result: Policy['gate'] = {
     alphaPpm: file.get('alpha', gate.alphaPpm, readFraction),
     betaPpm: file.get('beta', gate.betaPpm, readFraction),
     holdAt: file.get('holdAt', gate.holdAt, readFactor),
@@ -161,13 +162,13 @@ function readGate(file: Section, base: Policy): Policy['gate'] {
     checkpointsMs
   }
   file.get('haltScope', 'release', oneOf(['release']))
-  file.get('history', false, (value, path) => value === false || refuse(path, later))
+  file.get('history', false, (value, path) => value === false || refuse(path, unsupported))
   readReporters(file)
   file.end()
-  return out
+  return result
 }
 
-/** Reporters are read with the plan; here the names only must be whole numbers. */
+/** Only validates the reporter counts; `readPlan` applies them. */
 function readReporters(file: Section): void {
   file.get('treated', 0, readCount)
   file.get('controls', 0, readCount)
@@ -185,7 +186,7 @@ function readHalt(file: Section, base: Policy): Policy['halt'] {
 function readOthers(file: Section, base: Policy): Policy['others'] {
   const { others } = base
   const shadow = file.section('shadow')
-  const out: Policy['others'] = {
+  const result: Policy['others'] = {
     ...others,
     shadow: shadow.get('policy', others.shadow, oneOf(['off', 'prefer', 'require'])),
     first: shadow.get('first', others.first, readCount),
@@ -196,30 +197,30 @@ function readOthers(file: Section, base: Policy): Policy['others'] {
     )
   }
   shadow.end()
-  return out
+  return result
 }
 
 function readHealth(file: Section, base: Policy): Policy['health'] {
   const loop = file.section('crashLoop')
   const { health } = base
   const { badForMs, crashMax, crashWithinMs, boots } = health
-  const always = 'three exits within a minute are a crash loop, on every node'
-  const out = {
+  const fixedReason = 'three exits within a minute are a crash loop, on every node'
+  const result = {
     badForMs: file.get('badFor', badForMs, only(badForMs, readDuration, inOta('health.badFor'))),
-    crashMax: loop.get('max', crashMax, only(crashMax, readCount, always)),
-    crashWithinMs: loop.get('within', crashWithinMs, only(crashWithinMs, readDuration, always)),
-    boots: file.get('boots', boots, only(boots, readCount, always))
+    crashMax: loop.get('max', crashMax, only(crashMax, readCount, fixedReason)),
+    crashWithinMs: loop.get('within', crashWithinMs, only(crashWithinMs, readDuration, fixedReason)),
+    boots: file.get('boots', boots, only(boots, readCount, fixedReason))
   }
-  file.get('checks', [], (value, path) => readNothing(value, path, inOta('health.probe')))
+  file.get('checks', [], (value, path) => readEmptyList(value, path, inOta('health.probe')))
   loop.end()
   file.end()
-  return out
+  return result
 }
 
-const later = 'is not something this version can follow'
+const unsupported = 'is not something this version can follow'
 
-/** Fields that are reserved: their default may be written, anything else is refused. */
-function readLater(file: Section): void {
+/** Reserved fields accept only their default value. */
+function readReserved(file: Section): void {
   file.get('success', 'trialPassed', oneOf(['trialPassed']))
   file.get(
     'weightCap',
@@ -230,11 +231,11 @@ function readLater(file: Section): void {
   file.get('era', null, (_, path) => refuse(path, 'an era has a statement of its own'))
 }
 
-function readNothing(value: unknown, path: string, instead = later): readonly unknown[] {
-  return readList(value, path).length === 0 ? [] : refuse(path, instead)
+function readEmptyList(value: unknown, path: string, hint = unsupported): readonly unknown[] {
+  return readList(value, path).length === 0 ? [] : refuse(path, hint)
 }
 
-/** Nodes the plan is made for; who writes a selector knows how many it chooses. */
+/** Reads the fleet size. With a selector, this is the number of matching nodes. */
 function readSize(value: unknown, path: string): number {
   const nodes = readCount(value, path)
   return nodes > 0 ? nodes : refuse(path, 'is at least 1')

@@ -1,16 +1,16 @@
+/** Compiles the named plan presets into stages and quotas for a given fleet size. */
 import { HOUR, MINUTE, PPM } from '../../base/units.ts'
 import type { Policy, Stage } from '../../records/authority/policy.ts'
 import { defaultPolicy, reportersPerRolloutMax } from './defaults.ts'
 
 export type Preset = 'standard' | 'short' | 'small' | 'urgent'
 
-/** What a plan is compiled from. */
 export interface PlanCensus {
   /** Size of the fleet. */
   readonly nodes: number
 }
 
-/** A stage as a person writes it, before quotas are counted. */
+/** A stage before its quotas are computed. */
 export interface StageDraft {
   readonly who: number
   readonly sharePpm: number
@@ -20,38 +20,38 @@ export interface StageDraft {
   readonly approve: number
 }
 
-/** Fleets up to this size go by rank (docs/gate.md §9). */
+/** Fleets up to this size upgrade in rank order instead of in stages. */
 const smallNodesMax = 50
-/** From this size on the first steps are narrow enough to be measured at 5 %. */
+/** From this size on, a 5 % stage has enough nodes to measure. */
 const standardNodesMin = 2_000
 
-/** The preset that fits a fleet of `nodes` when nobody names one. */
+/** The default preset for a fleet of `nodes`. */
 export function presetFor(nodes: number): Preset {
   if (nodes <= smallNodesMax) return 'small'
   return nodes < standardNodesMin ? 'short' : 'standard'
 }
 
-const tenMs = 10 * MINUTE
+const urgentBakeMs = 10 * MINUTE
 
-/** A whole policy with the plain list that is signed; nodes read the list, never the name. */
+/** Expands a preset into a full policy. Nodes see only the stages, never the preset's name. */
 export function compilePlan(preset: Preset, census: PlanCensus): Policy {
   const nodes = Math.max(1, Math.floor(census.nodes))
   if (preset === 'small') return small(nodes, defaultPolicy)
   if (preset === 'urgent') {
     const urgent = { ...defaultPolicy, how: { ...defaultPolicy.how, urgent: true } }
     if (nodes <= smallNodesMax) return small(nodes, urgent)
-    return staged(urgent, nodes, short(nodes, { firstMs: tenMs, laterMs: tenMs }), 25_000)
+    return stagedPolicy(urgent, nodes, shortStages(nodes, { firstMs: urgentBakeMs, laterMs: urgentBakeMs }), 25_000)
   }
   if (preset === 'short') {
-    const drafts = short(nodes, { firstMs: 6 * HOUR, laterMs: HOUR })
-    return staged(defaultPolicy, nodes, drafts, 25_000)
+    const drafts = shortStages(nodes, { firstMs: 6 * HOUR, laterMs: HOUR })
+    return stagedPolicy(defaultPolicy, nodes, drafts, 25_000)
   }
-  return staged(defaultPolicy, nodes, standard(nodes), 10_000)
+  return stagedPolicy(defaultPolicy, nodes, standardStages(nodes), 10_000)
 }
 
 /**
- * The list with its quotas for a fleet of `nodes`: half of the reporters that a stage can have
- * (docs/gate.md §7). The last stage counts with its hold-back, else it would have no controls.
+ * Adds quotas to the stages: half of the reporters each can have. The last stage excludes the
+ * hold-back, which provides its controls.
  */
 export function withQuotas(
   drafts: readonly StageDraft[],
@@ -59,10 +59,10 @@ export function withQuotas(
   holdBackPpm: number
 ): readonly Stage[] {
   return drafts.map((draft, i) => {
-    // how many run the broken release nobody knows when it is signed: they bake by the clock
+    // The number of nodes on the broken release is unknown at signing, so these have no quota.
     if (draft.who === 1) return { ...draft, qT: 0, qC: 0 }
-    const before = drafts[i - 1]
-    const low = before === undefined || before.who !== draft.who ? 0 : before.sharePpm
+    const previous = drafts[i - 1]
+    const low = previous === undefined || previous.who !== draft.who ? 0 : previous.sharePpm
     const high = reach(draft.sharePpm, low, nodes, holdBackPpm)
     const drawn = (ppm: number) => Math.floor((nodes * Math.max(0, ppm)) / PPM)
     const treated = drawn(high - low)
@@ -71,56 +71,55 @@ export function withQuotas(
   })
 }
 
-/** Treated nodes a bake waits for, of so many that a stage should have. */
+/** The number of treated nodes needed to start baking a stage expected to have `drawn`. */
 export function quotaOf(reporters: number, drawn: number): number {
   return Math.max(1, quota(reporters, drawn, 2))
 }
 
 /**
- * How many of `drawn` nodes a hash sends to an arm is a draw itself: a few standard deviations are
- * granted, else one fleet of 200 in twenty waits a week for three of its six hold-backs.
+ * Arm sizes are random, so allow a few standard deviations. Otherwise one in twenty fleets of 200
+ * would wait a week for three of its six expected controls.
  */
 function quota(reporters: number, drawn: number, deviations: number): number {
-  const least = Math.max(0, Math.floor(drawn - deviations * Math.sqrt(drawn)))
-  return Math.min(Math.ceil(Math.min(reporters, drawn) / 2), least)
+  const lowerBound = Math.max(0, Math.floor(drawn - deviations * Math.sqrt(drawn)))
+  return Math.min(Math.ceil(Math.min(reporters, drawn) / 2), lowerBound)
 }
 
-/** Share a stage reaches while it bakes: all but the hold-back when it is the last. */
+/** The share a stage reaches while baking. The last stage excludes the hold-back. */
 export function reach(
   sharePpm: number,
   lowPpm: number,
   nodes: number,
   holdBackPpm: number
 ): number {
-  const kept = PPM - holdBackPpm
-  const fits = nodes * holdBackPpm >= PPM && kept > lowPpm
-  return sharePpm === PPM && fits ? kept : sharePpm
+  const withoutHoldBack = PPM - holdBackPpm
+  const fits = nodes * holdBackPpm >= PPM && withoutHoldBack > lowPpm
+  return sharePpm === PPM && fits ? withoutHoldBack : sharePpm
 }
 
 /**
- * The list of a release that `fixes` another: first a quarter and then all of the nodes on the
- * broken one, as a cohort of their own with the later bake of the plan, then the list for the
- * others (S69). Their number is not known when it is signed: quotas follow from the whole fleet.
+ * Adds the stages of a release that `fixes` another: a quarter, then all of the nodes on the broken
+ * release, using the plan's later bake time. The normal stages follow (S69).
  */
 export function withFixed(drafts: readonly StageDraft[]): readonly StageDraft[] {
   const [first] = drafts
   const later = drafts[1] ?? first
   if (first === undefined || later === undefined) return drafts
-  const own = [PPM / 4, PPM].map((sharePpm) => ({ ...later, who: 1, sharePpm, approve: 0 }))
-  const all = [...own, ...drafts.map((draft) => ({ ...draft, who: 0 }))]
-  // what is held of a rollout is bounded: the last stages, which know most, give up controls
-  let over = all.reduce((sum, { kT, kC }) => sum + kT + kC, 0) - reportersPerRolloutMax
+  const fixStages = [PPM / 4, PPM].map((sharePpm) => ({ ...later, who: 1, sharePpm, approve: 0 }))
+  const all = [...fixStages, ...drafts.map((draft) => ({ ...draft, who: 0 }))]
+  // Stay within the reporter limit by taking controls from the last stages, which need them least.
+  let excess = all.reduce((sum, { kT, kC }) => sum + kT + kC, 0) - reportersPerRolloutMax
   return all
     .toReversed()
     .map((draft) => {
-      const less = Math.max(0, Math.min(over, Math.floor(draft.kC / 3)))
-      over -= less
-      return { ...draft, kC: draft.kC - less }
+      const reduction = Math.max(0, Math.min(excess, Math.floor(draft.kC / 3)))
+      excess -= reduction
+      return { ...draft, kC: draft.kC - reduction }
     })
     .toReversed()
 }
 
-/** A compiled policy as the plan of a release that `fixes` another; by rank nothing changes. */
+/** Adapts a compiled policy for a release that `fixes` another. Small plans are unchanged. */
 export function withFixes(policy: Policy): Policy {
   const { plan } = policy
   if (plan.small || plan.stages.some(({ who }) => who === 1)) return policy
@@ -128,7 +127,7 @@ export function withFixes(policy: Policy): Policy {
   return { ...policy, plan: { ...plan, stages } }
 }
 
-/** S18: 5 % steps to one half, then 30 % of the rest while at most 97 %, then everybody. */
+/** The standard plan: 5 % steps to 50 %, then 30 % of the remainder up to 97 %, then 100 %. */
 export function s18(): readonly number[] {
   const shares: number[] = []
   for (let share = 50_000; share <= 500_000; share += 50_000) shares.push(share)
@@ -139,8 +138,8 @@ export function s18(): readonly number[] {
   return [...shares, PPM]
 }
 
-function standard(nodes: number): readonly StageDraft[] {
-  // below 3,000 nodes more controls make up for fewer treated (docs/gate.md 13.10)
+function standardStages(nodes: number): readonly StageDraft[] {
+  // Below 3,000 nodes, more controls compensate for fewer treated nodes.
   const controls = (i: number) => (nodes >= 3_000 ? 600 : i < 2 ? 1_800 : 400)
   return s18().map((sharePpm, i) => ({
     who: 0,
@@ -153,27 +152,27 @@ function standard(nodes: number): readonly StageDraft[] {
 }
 
 /**
- * No step is wider than what is known before it can vouch for: from a quarter to everybody, one
- * ordinary failure among fifty reports asked people. Below 200 nodes, where everybody reports and
- * that is still little, it takes eight steps instead of five (docs/gate.md 13).
+ * Each step must be narrow enough for earlier reports to show it is safe: going from 25 % to 100 %
+ * would stall on one ordinary failure in fifty. Fleets below 200 nodes have few reports, so they
+ * use eight steps instead of five.
  */
-function short(nodes: number, bakes: { readonly firstMs: number; readonly laterMs: number }) {
-  const isTight = nodes < tightNodes
-  const shares = isTight ? [5, 10, 15, 25, 40, 60, 80, 100] : [5, 10, 25, 50, 100]
+function shortStages(nodes: number, bakes: { readonly firstMs: number; readonly laterMs: number }) {
+  const isFullSample = nodes < fullSampleNodes
+  const shares = isFullSample ? [5, 10, 15, 25, 40, 60, 80, 100] : [5, 10, 25, 50, 100]
   return shares.map((share, i): StageDraft => ({
     who: 0,
     sharePpm: (share * PPM) / 100,
     bakeMs: i === 0 ? bakes.firstMs : bakes.laterMs,
-    kT: isTight ? tightNodes : 600,
-    kC: isTight ? tightNodes : 1_800,
+    kT: isFullSample ? fullSampleNodes : 600,
+    kC: isFullSample ? fullSampleNodes : 1_800,
     approve: 0
   }))
 }
 
-/** Fleets below this size are as large as their samples. */
-const tightNodes = 200
+/** Below this fleet size every node reports. */
+const fullSampleNodes = 200
 
-function staged(
+function stagedPolicy(
   base: Policy,
   nodes: number,
   drafts: readonly StageDraft[],

@@ -1,3 +1,4 @@
+/** Implements the `rate.perMinute` setting of a policy file. */
 import { DAY, MINUTE, PPM } from '../../base/units.ts'
 import type { Policy } from '../../records/authority/policy.ts'
 import { readCount, refuse, refuseNames, type Section } from './values.ts'
@@ -5,31 +6,30 @@ import { readCount, refuse, refuseNames, type Section } from './values.ts'
 const perMinuteMax = 100_000
 const bakeMsMax = 14 * DAY
 
-/** `rate`: at most so many nodes switch in a minute; 0: as the plan spreads them. */
+/** Reads the maximum number of upgrades per minute; 0 means no limit. */
 export function readRate(file: Section): number {
   const rate = file.section('rate')
-  const out = rate.get('perMinute', 0, (value, path) => {
+  const perMinute = rate.get('perMinute', 0, (value, path) => {
     const count = readCount(value, path)
     return count <= perMinuteMax ? count : refuse(path, `is at most ${perMinuteMax}`)
   })
-  const grows = 'stages grow by themselves: say `perMinute`'
-  refuseNames(rate, { base: grows, factor: grows, increaseOn: grows })
+  const hint = 'stages grow by themselves: say `perMinute`'
+  refuseNames(rate, { base: hint, factor: hint, increaseOn: hint })
   rate.end()
-  return out
+  return perMinute
 }
 
 /**
- * The plan with its turns spread so that on average no more than `perMinute` nodes switch: over the
- * whole bake of each stage, and a longer one where that is too short. Nodes follow it like any
- * plan, so the rate holds without anybody counting.
+ * Spreads upgrades over each stage's whole bake, extending it if needed, so that on average at most
+ * `perMinute` nodes switch. The limit is part of the plan and needs no coordination.
  */
 export function paced(policy: Policy, perMinute: number): Policy {
   const { plan } = policy
   if (perMinute === 0) return policy
   if (plan.small) refuse('rate.perMinute', 'plan small goes node by node: leave it out')
   const stages = plan.stages.map((stage, i) => {
-    const before = plan.stages[i - 1]
-    const low = before === undefined || before.who !== stage.who ? 0 : before.sharePpm
+    const previous = plan.stages[i - 1]
+    const low = previous === undefined || previous.who !== stage.who ? 0 : previous.sharePpm
     const nodes = Math.ceil((plan.nodes * (stage.sharePpm - low)) / PPM)
     const bakeMs = Math.max(stage.bakeMs, Math.ceil((nodes * MINUTE) / perMinute))
     if (bakeMs > bakeMsMax) {

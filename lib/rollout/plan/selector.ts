@@ -1,126 +1,128 @@
-/** Labels of one node by name; `platform` is the machine's own word. */
+/** Parses and evaluates label selectors. */
+
+/** A node's labels by name. `platform` is set automatically. */
 export type Labels = Readonly<Record<string, string>>
 
 export type Chooses = (labels: Labels) => boolean
 
-const word = /\s*(!=|=|\(|\)|,|[A-Za-z0-9][A-Za-z0-9._-]{0,63})/y
+const tokenPattern = /\s*(!=|=|\(|\)|,|[A-Za-z0-9][A-Za-z0-9._-]{0,63})/y
 
 /**
- * Reads `site = a and not (rack in (1, 2) or canary != yes)`: tests by `=`, `!=`, `in` and `notin`,
- * joined by `not`, `and`, `or` in this order. A label that a node does not have equals nothing.
- * Null where the text cannot be read: nobody is chosen then, and `propose` refuses it.
+ * Parses a selector such as `site = a and not (rack in (1, 2) or canary != yes)`. Comparisons are
+ * `=`, `!=`, `in` and `notin`; precedence is `not`, `and`, `or`. A missing label equals no value.
+ * Returns null for invalid syntax, which matches no node and is rejected by `propose`.
  */
 export function readSelector(text: string): Chooses | null {
-  const words = wordsOf(text)
-  if (words === null || words.length === 0) return null
-  const reader = new Reader(words)
-  const chooses = reader.either()
-  return chooses !== null && reader.isOver ? chooses : null
+  const tokens = tokenize(text)
+  if (tokens === null || tokens.length === 0) return null
+  const parser = new Parser(tokens)
+  const matcher = parser.either()
+  return matcher !== null && parser.isOver ? matcher : null
 }
 
-/** Index of the first test that these labels pass, or -1. */
-export function firstFit(tests: readonly string[], labels: Labels): number {
-  return choosersOf(tests).findIndex((chooses) => chooses?.(labels) === true)
+/** Index of the first selector that matches the labels, or -1. */
+export function firstFit(selectors: readonly string[], labels: Labels): number {
+  return parseAll(selectors).findIndex((matcher) => matcher?.(labels) === true)
 }
 
-/** A list is read once: a fleet asks again and again. */
-function choosersOf(tests: readonly string[]): readonly (Chooses | null)[] {
-  const held = choosers.get(tests)
-  if (held !== undefined) return held
-  const made = tests.map(readSelector)
-  choosers.set(tests, made)
-  return made
+/** Cached, because the same list is evaluated on every decision. */
+function parseAll(selectors: readonly string[]): readonly (Chooses | null)[] {
+  const cached = cache.get(selectors)
+  if (cached !== undefined) return cached
+  const parsed = selectors.map(readSelector)
+  cache.set(selectors, parsed)
+  return parsed
 }
 
-const choosers = new WeakMap<readonly string[], readonly (Chooses | null)[]>()
+const cache = new WeakMap<readonly string[], readonly (Chooses | null)[]>()
 
-function wordsOf(text: string): readonly string[] | null {
-  const words: string[] = []
+function tokenize(text: string): readonly string[] | null {
+  const tokens: string[] = []
   const end = text.trimEnd().length
-  let at = 0
-  while (at < end) {
-    word.lastIndex = at
-    const found = word.exec(text)?.[1]
+  let offset = 0
+  while (offset < end) {
+    tokenPattern.lastIndex = offset
+    const found = tokenPattern.exec(text)?.[1]
     if (found === undefined) return null
-    words.push(found)
-    at = word.lastIndex
+    tokens.push(found)
+    offset = tokenPattern.lastIndex
   }
-  return words
+  return tokens
 }
 
 const keywords: readonly string[] = ['and', 'or', 'not', 'in', 'notin']
 
-/** One pass from left to right, as deep as there are brackets. */
-class Reader {
-  readonly #words: readonly string[]
-  #at = 0
+/** A recursive descent parser. */
+class Parser {
+  readonly #tokens: readonly string[]
+  #position = 0
 
-  constructor(words: readonly string[]) {
-    this.#words = words
+  constructor(tokens: readonly string[]) {
+    this.#tokens = tokens
   }
 
   get isOver(): boolean {
-    return this.#at === this.#words.length
+    return this.#position === this.#tokens.length
   }
 
   either(): Chooses | null {
-    return this.#joined('or', () => this.#joined('and', () => this.#one()))
+    return this.#joined('or', () => this.#joined('and', () => this.#unary()))
   }
 
-  #joined(by: 'and' | 'or', read: () => Chooses | null): Chooses | null {
-    const all: Chooses[] = []
+  #joined(operator: 'and' | 'or', read: () => Chooses | null): Chooses | null {
+    const operands: Chooses[] = []
     do {
       const next = read()
       if (next === null) return null
-      all.push(next)
-    } while (this.#takes(by))
-    return by === 'and'
-      ? (labels) => all.every((one) => one(labels))
-      : (labels) => all.some((one) => one(labels))
+      operands.push(next)
+    } while (this.#accept(operator))
+    return operator === 'and'
+      ? (labels) => operands.every((operand) => operand(labels))
+      : (labels) => operands.some((operand) => operand(labels))
   }
 
-  #one(): Chooses | null {
-    if (this.#takes('not')) {
-      const other = this.#one()
+  #unary(): Chooses | null {
+    if (this.#accept('not')) {
+      const other = this.#unary()
       return other === null ? null : (labels) => !other(labels)
     }
-    if (!this.#takes('(')) return this.#test()
+    if (!this.#accept('(')) return this.#comparison()
     const inside = this.either()
-    return this.#takes(')') ? inside : null
+    return this.#accept(')') ? inside : null
   }
 
-  #test(): Chooses | null {
+  #comparison(): Chooses | null {
     const name = this.#name()
     if (name === null) return null
-    const sign = this.#words[this.#at++] ?? ''
-    const isListed = sign === 'in' || sign === 'notin'
-    const values = isListed ? this.#list() : sign === '=' || sign === '!=' ? [this.#name()] : null
+    const operator = this.#tokens[this.#position++] ?? ''
+    const isListed = operator === 'in' || operator === 'notin'
+    const values = isListed ? this.#list() : operator === '=' || operator === '!=' ? [this.#name()] : null
     if (values === null || values.includes(null)) return null
-    const isIn = sign === 'in' || sign === '='
+    const isIn = operator === 'in' || operator === '='
     return (labels) => {
-      const own = Object.hasOwn(labels, name) ? labels[name] : undefined
-      return (own !== undefined && values.includes(own)) === isIn
+      const value = Object.hasOwn(labels, name) ? labels[name] : undefined
+      return (value !== undefined && values.includes(value)) === isIn
     }
   }
 
   #list(): readonly (string | null)[] | null {
-    if (!this.#takes('(')) return null
+    if (!this.#accept('(')) return null
     const values: (string | null)[] = []
     do values.push(this.#name())
-    while (this.#takes(','))
-    return this.#takes(')') ? values : null
+    while (this.#accept(','))
+    return this.#accept(')') ? values : null
   }
 
   #name(): string | null {
-    const next = this.#words[this.#at]
+    const next = this.#tokens[this.#position]
     const isName = next !== undefined && /^[A-Za-z0-9]/.test(next) && !keywords.includes(next)
-    if (isName) this.#at++
+    if (isName) this.#position++
     return isName ? next : null
   }
 
-  #takes(text: string): boolean {
-    const is = this.#words[this.#at] === text
-    if (is) this.#at++
-    return is
+  #accept(text: string): boolean {
+    const matches = this.#tokens[this.#position] === text
+    if (matches) this.#position++
+    return matches
   }
 }

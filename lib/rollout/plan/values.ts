@@ -1,11 +1,12 @@
+/** Typed readers for policy file fields. They throw `POLICY_INVALID` with the field's path. */
 import { OtaError } from '../../base/errors.ts'
 import { durationMs, sharePpm } from '../../base/parse.ts'
 import { showHidden } from '../../base/typed.ts'
 
-/** An object of a policy file: every key is taken once, and what is left over is wrong. */
+/** An object in a policy file. It tracks which keys were read, so `end` can reject the rest. */
 export class Section {
   readonly #values: ReadonlyMap<string, unknown>
-  readonly #left: Set<string>
+  readonly #unread: Set<string>
   readonly path: string
 
   constructor(value: unknown, path: string) {
@@ -13,13 +14,13 @@ export class Section {
       wrong(value, path, 'an object')
     }
     this.#values = new Map(Object.entries(value))
-    this.#left = new Set(this.#values.keys())
+    this.#unread = new Set(this.#values.keys())
     this.path = path
   }
 
   /** The raw value, or undefined when the file does not have it. */
   take(key: string): unknown {
-    this.#left.delete(key)
+    this.#unread.delete(key)
     return this.#values.get(key)
   }
 
@@ -37,13 +38,13 @@ export class Section {
     return new Section(this.take(key) ?? {}, this.at(key))
   }
 
-  /** A name this version does not know is refused, never passed over (S57). */
+  /** Rejects unknown keys (S57). */
   end(): void {
-    for (const key of this.#left) refuse(this.at(key), 'is not a field of a policy')
+    for (const key of this.#unread) refuse(this.at(key), 'is not a field of a policy')
   }
 }
 
-/** `90s 10m 6h 14d`, in ms. */
+/** Reads a duration such as `90s`, `10m`, `6h` or `14d`, in ms. */
 export function readDuration(value: unknown, path: string): number {
   const ms = typeof value === 'string' ? durationMs(value) : null
   return ms ?? wrong(value, path, 'a duration like "10m"')
@@ -86,13 +87,11 @@ export function readText(value: unknown, path: string): string {
   return typeof value === 'string' ? value : wrong(value, path, 'text')
 }
 
-/** One of a closed list of words. */
-export function oneOf<T extends string>(words: readonly T[]): (value: unknown, path: string) => T {
+export function oneOf<T extends string>(choices: readonly T[]): (value: unknown, path: string) => T {
   return (value, path) =>
-    words.find((word) => word === value) ?? wrong(value, path, `one of ${words.join(', ')}`)
+    choices.find((choice) => choice === value) ?? wrong(value, path, `one of ${choices.join(', ')}`)
 }
 
-/** Text or null. */
 export function readOptional(value: unknown, path: string): string | null {
   return value === null ? null : readText(value, path)
 }
@@ -101,34 +100,34 @@ export function readList(value: unknown, path: string): readonly unknown[] {
   return Array.isArray(value) ? value : wrong(value, path, 'a list')
 }
 
-/** What is decided elsewhere: its value may be written, any other is refused with where. */
+/** A reader for a field that accepts only `value`. Other values are rejected with `hint`. */
 export function only<T>(
   value: T,
   read: (value: unknown, path: string) => T,
-  instead: string
+  hint: string
 ): (value: unknown, path: string) => T {
-  return (given, path) => (read(given, path) === value ? value : refuse(path, instead))
+  return (actual, path) => (read(actual, path) === value ? value : refuse(path, hint))
 }
 
-/** Names that other tools have: refused, with what to say here instead. */
+/** Rejects field names known from other tools, each with a hint at the equivalent. */
 export function refuseNames(section: Section, names: Readonly<Record<string, string>>): void {
-  for (const [key, instead] of Object.entries(names)) {
-    section.get(key, null, (_, path) => refuse(path, instead))
+  for (const [key, hint] of Object.entries(names)) {
+    section.get(key, null, (_, path) => refuse(path, hint))
   }
 }
 
-/** The same, with what is there: a hand that slipped sees where. */
-export function wrong(value: unknown, path: string, need: string): never {
-  const have = showHidden(JSON.stringify(value) ?? 'nothing').slice(0, 64)
-  return refuse(path, `must be ${need}, not ${have}`)
+/** Rejects a value, showing what was expected and what was found. */
+export function wrong(value: unknown, path: string, expected: string): never {
+  const actual = showHidden(JSON.stringify(value) ?? 'nothing').slice(0, 64)
+  return refuse(path, `must be ${expected}, not ${actual}`)
 }
 
 /** Throws `POLICY_INVALID` for the field at `path`. */
-export function refuse(path: string, why: string): never {
-  throw new OtaError('POLICY_INVALID', `policy ${path === '' ? 'file' : path}: ${why}`, {
+export function refuse(path: string, reason: string): never {
+  throw new OtaError('POLICY_INVALID', `policy ${path === '' ? 'file' : path}: ${reason}`, {
     facts: { path }
   })
 }
 
-/** Why a field of a policy is refused that the program's own file says. */
+/** The error text for a setting that belongs in `ota.json`. */
 export const inOta = (name: string): string => `belongs to the program: say \`${name}\` in ota.json`

@@ -1,20 +1,21 @@
+/** Parses weekly maintenance windows. */
 import { DAY, MINUTE } from '../../base/units.ts'
 import type { Window } from '../../records/authority/policy.ts'
 import { readDuration, readList, readText, refuse, refuseNames, Section } from './values.ts'
 
-/** From Monday on, as bits of a window count them. */
+/** In the bit order of `Window.days`. */
 export const dayNames = ['mon', 'tue', 'wed', 'thu', 'fri', 'sat', 'sun']
-/** What a signed policy has room for. */
+/** The limit of the signed policy format. */
 const windowsMax = 8
 
-/** Days of a week as `sat,sun`, `mon-fri` or `daily`; bit 0 is Monday. Null: unreadable. */
+/** Parses `sat,sun`, `mon-fri` or `daily` to a bit mask (bit 0 is Monday). Null if invalid. */
 export function daysOf(text: string): number | null {
   if (text.trim() === 'daily') return 0b111_1111
   let days = 0
   for (const part of text.toLowerCase().split(',')) {
-    const [from = '', to = from, ...more] = part.trim().split('-')
+    const [from = '', to = from, ...rest] = part.trim().split('-')
     const [first, last] = [dayNames.indexOf(from), dayNames.indexOf(to)]
-    if (first < 0 || last < 0 || more.length > 0) return null
+    if (first < 0 || last < 0 || rest.length > 0) return null
     for (let day = first; ; day = (day + 1) % 7) {
       days |= 1 << day
       if (day === last) break
@@ -23,13 +24,13 @@ export function daysOf(text: string): number | null {
   return days
 }
 
-/** Minutes of a day as `02:00`; null: unreadable. */
+/** Parses a time such as `02:00` to minutes since midnight. Null if invalid. */
 export function minuteOf(text: string): number | null {
   const [, hours, minutes] = /^([01]\d|2[0-3]):([0-5]\d)$/.exec(text) ?? []
   return hours === undefined ? null : Number(hours) * 60 + Number(minutes)
 }
 
-/** Times outside of which nobody switches: `[{ days, start, length, tz }]`. */
+/** Reads `[{ days, start, length, tz }]`. Nodes upgrade only within these windows. */
 export function readWindows(value: unknown, path: string): readonly Window[] {
   const list = readList(value, path)
   if (list.length > windowsMax) refuse(path, `at most ${windowsMax}, have ${list.length}`)
@@ -37,7 +38,7 @@ export function readWindows(value: unknown, path: string): readonly Window[] {
 }
 
 function readWindow(entry: Section): Window {
-  const out = {
+  const window = {
     days: entry.get('days', 0b111_1111, (value, path) => {
       const text = readText(value, path)
       return daysOf(text) ?? refuse(path, `"${text}" is not like "sat,sun", "mon-fri" or "daily"`)
@@ -51,8 +52,8 @@ function readWindow(entry: Section): Window {
   }
   refuseNames(entry, { cron: 'windows are weekly: say `days`, `start` and `length`' })
   entry.end()
-  if (out.startMinute < 0) refuse(entry.at('start'), 'is missing: write a time like "02:00"')
-  const isLong = out.lengthMs >= 10 * MINUTE && out.lengthMs <= 7 * DAY
-  if (!isLong) refuse(entry.at('length'), 'is from 10m to 7d')
-  return out
+  if (window.startMinute < 0) refuse(entry.at('start'), 'is missing: write a time like "02:00"')
+  const isInRange = window.lengthMs >= 10 * MINUTE && window.lengthMs <= 7 * DAY
+  if (!isInRange) refuse(entry.at('length'), 'is from 10m to 7d')
+  return window
 }

@@ -1,83 +1,83 @@
+/** Tracks how long a node was offline, and the quiet period it observes after returning. */
 import { DAY, HOUR } from '../../base/units.ts'
 import { censusInterval } from '../../crowd/sets/census.ts'
 import { isClockOff } from '../decide/against.ts'
 import type { DecideInput } from '../decide/input.ts'
 import type { RolloutMemory } from '../decide/memory.ts'
 
-/** Absent for more hours than that, a node is silent in the first two censuses that draw a lot. */
-const nightFrom = 3
+/** After a longer absence, a node skips the next two sampled censuses. */
+const shortAbsenceHours = 3
 
 /**
- * Absent for more hours than that, a node is as new: the fleet keeps reports of a rollout for a
- * week after its end, and a key younger than a week reports on nothing. Machines that are off at
- * night, over a weekend or for some holidays stay below; if they counted, such a fleet would never
- * fill a stage.
+ * After a longer absence a node is treated as new: reports are kept for a week after a rollout, and
+ * keys younger than a week do not report. Nights, weekends and short holidays must stay below this
+ * limit, or such fleets would never fill a stage.
  */
-const lostFrom = (7 * DAY) / HOUR
+const longAbsenceHours = (7 * DAY) / HOUR
 
-/** Censuses that whoever comes back lets pass. */
-const quietFor = 2
+/** The number of censuses a returning node skips. */
+const quietIntervals = 2
 
-/** What a node remembers of an absence, by intervals of the census; absent: there was none. */
+/** Census intervals recorded after an absence. */
 export interface Quiet {
-  /** The first one in which it takes part in the lottery again. */
+  /** The first interval in which the node takes part in census sampling again. */
   readonly quietUntil?: number
-  /** The first one in which it may report on a release, after more than a week. */
+  /** The first interval in which it may report on a release, after more than a week offline. */
   readonly reportsFrom?: number
-  /** The latest one it ever knew, while its clock is behind that and no peer confirms it. */
+  /** The latest interval ever seen. Kept while the clock is earlier and unconfirmed by peers. */
   readonly seen?: number
 }
 
 /**
- * Hours since the last census for which this node was there; 0 if there was none, or the clock was
- * set back: a fresh install was not away.
+ * Hours since the last census at which this node was online. Returns 0 on a fresh install or if the
+ * clock was set back.
  */
 export function absentFor({ census }: RolloutMemory, nowMs: number): number {
   if (census === null) return 0
   return Math.max(0, censusInterval(nowMs) - Math.max(census.interval, census.seen ?? 0))
 }
 
-/** It is the first look after an absence of more than a week: how long that was, in ms; else 0. */
+/** On the first decision after more than a week offline, the absence in ms; otherwise 0. */
 export function backAfterMs({ self, network }: DecideInput): number {
   const hours = self.member && !isClockOff(network.clockSkewMs) ? (self.absentFor ?? 0) : 0
-  return hours > lostFrom ? hours * HOUR : 0
+  return hours > longAbsenceHours ? hours * HOUR : 0
 }
 
-/** What the memory of a census in `interval` says of an absence, now or shortly before. */
+/** The absence state to store with the census of `interval`. */
 export function quietIn({ memory, self, network }: DecideInput, interval: number): Quiet {
   const { census } = memory
   const hours = self.absentFor ?? 0
-  const quietUntil = hours > nightFrom ? interval + quietFor : census?.quietUntil
-  const reportsFrom = hours > lostFrom ? interval + quietFor : census?.reportsFrom
-  // A machine without a battery starts in the past: until peers agree with its clock, the latest
-  // hour it knew stays, else setting the clock right would look like an absence.
+  const quietUntil = hours > shortAbsenceHours ? interval + quietIntervals : census?.quietUntil
+  const reportsFrom = hours > longAbsenceHours ? interval + quietIntervals : census?.reportsFrom
+  // A host without a clock battery boots in the past. Keep the latest known hour until peers
+  // confirm the clock, or correcting it would look like an absence.
   const seen = Math.max(census?.interval ?? 0, census?.seen ?? 0)
   return {
     ...(isAhead(quietUntil, interval) ? { quietUntil } : {}),
-    ...(isNear(reportsFrom, interval) ? { reportsFrom } : {}),
+    ...(isPlausible(reportsFrom, interval) ? { reportsFrom } : {}),
     ...(seen > interval && network.clockSkewMs === null ? { seen } : {})
   }
 }
 
-/** Whether a mark lies ahead, and has to be waited for. */
+/** Whether `mark` is a plausible future interval. */
 export function isAhead(mark: number | undefined, interval: number): mark is number {
-  return isNear(mark, interval) && mark > interval
+  return isPlausible(mark, interval) && mark > interval
 }
 
-/** A clock that was far ahead for a while leaves marks in the future: they count for nothing. */
-function isNear(mark: number | undefined, interval: number): mark is number {
-  return mark !== undefined && mark <= interval + quietFor
+/** Rejects marks far in the future, left by a clock that was temporarily ahead. */
+function isPlausible(mark: number | undefined, interval: number): mark is number {
+  return mark !== undefined && mark <= interval + quietIntervals
 }
 
 /**
- * From when on this node may be drawn as a reporter, in unix ms, after it was away for more than a
- * week; null: it never was (S45). The node itself holds to it, for others cannot tell: of a large
- * fleet only a lottery speaks in each census, and they keep one for three hours.
+ * When this node may report again after more than a week offline, in unix ms, or null (S45). The
+ * node enforces this itself: peers cannot detect an absence, because large censuses are sampled and
+ * kept for only three hours.
  */
 export function reportsFromMs({ memory, nowMs }: DecideInput): number | null {
   const from = memory.census?.reportsFrom
-  return isNear(from, censusInterval(nowMs)) ? from * HOUR : null
+  return isPlausible(from, censusInterval(nowMs)) ? from * HOUR : null
 }
 
-/** How long whoever comes back says nothing, at most, in ms. */
-export const quietMs = quietFor * HOUR
+/** The maximum length of the quiet period. */
+export const quietMs = quietIntervals * HOUR

@@ -1,3 +1,4 @@
+/** Decides when this node publishes a census entry, and builds it. */
 import { alloc, equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { HOUR, MINUTE, SECOND } from '../../base/units.ts'
 import { censusLine, censusSalt, censusTicket } from '../../crowd/draws.ts'
@@ -13,7 +14,7 @@ import type { DecideInput } from '../decide/input.ts'
 import type { CensusMemory, EraWordMemory } from '../decide/memory.ts'
 import { isAhead, quietIn } from './absence.ts'
 
-/** By their number in a census, from 1 on; 0: another one. */
+/** A census encodes the platform as its index here plus 1, or 0 for any other. */
 export const censusPlatforms = [
   'linux-x64',
   'linux-arm64',
@@ -23,15 +24,15 @@ export const censusPlatforms = [
   'win32-arm64'
 ]
 
-/** Who asks how many support an era waits for the answer, so it comes soon. */
+/** Short, because a publisher may be waiting for the result. */
 const eraDelayMsMax = 10 * SECOND
 
-/** Longest drawn delay before a census is said; a plan that settles sooner shortens it. */
+/** The maximum delay before publishing. A shorter `settle` in the plan lowers it. */
 const delayMsMax = MINUTE
 
 /**
- * The census of this node: hourly, and again when the anchor changes. The anchor is the newest
- * release whose rollout is open, else the first trust.
+ * Builds this node's census entry hourly and whenever the anchor changes. The anchor is the release
+ * with an open rollout, or else the network id.
  */
 export function takeCensus(
   input: DecideInput,
@@ -45,94 +46,94 @@ export function takeCensus(
   const name = open?.hex ?? toHex(anchor)
   const interval = censusInterval(nowMs)
   alarm.reached((interval + 1) * HOUR)
-  const held = memory.census
-  const isSame = held !== null && held.anchor === name && held.interval === interval
+  const stored = memory.census
+  const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const settleMs = newest?.rollout.policy.gate.settleMs ?? delayMsMax
-  // an anchor may come back within the hour, when a rollout ends: one word per census
-  const told = held !== null && held.interval === interval ? held.told : []
+  // An anchor can recur within the hour when a rollout ends. Report each only once.
+  const reported = stored !== null && stored.interval === interval ? stored.told : []
   const windowMs = Math.min(delayMsMax, settleMs)
-  const delayMs = sizeOf(input, newest) === 0 ? delayByTicket : delayOf
+  const delayMs = fleetSize(input, newest) === 0 ? delayByTicket : uniformDelay
   const due: CensusMemory = isSame
-    ? held
+    ? stored
     : {
         anchor: name,
         interval,
         dueMs: nowMs + delayMs(input, anchor, { interval, windowMs }),
-        said: told.includes(name),
-        told,
+        said: reported.includes(name),
+        told: reported,
         ...quietIn(input, interval)
       }
-  // without a seat nobody would count it, so it waits until the own membership is known
+  // Wait until this node's membership is known; the entry would not count without it.
   const isReady = alarm.reached(due.dueMs) && input.pool.seatOf(self.nodeKey) !== null
   if (due.said || !isReady) return { memory: due, say: [] }
-  // a small fleet is counted whole, and who has just come back is one of it
-  const isQuiet = isAhead(due.quietUntil, interval) && sizeOf(input, newest) > censusMax
+  // Small fleets are counted in full, including nodes that have just returned.
+  const isQuiet = isAhead(due.quietUntil, interval) && fleetSize(input, newest) > censusMax
   if (isQuiet) return { memory: due, say: [] }
-  const drawn = isDrawn(input, anchor, { interval, newest })
-  const memoryNow = { ...due, said: true, told: [...due.told, due.anchor] }
-  return { memory: memoryNow, say: drawn ? [draftOf(input, anchor, { interval, seq: 0 })] : [] }
+  const sampled = isSampled(input, anchor, { interval, newest })
+  const updated = { ...due, said: true, told: [...due.told, due.anchor] }
+  return { memory: updated, say: sampled ? [draftCensus(input, anchor, { interval, seq: 0 })] : [] }
 }
 
 /**
- * While an era is ahead a node also says each ten minutes what its release supports, and at once
- * when another release runs. Its anchor is that release: all nodes of one release support the same,
- * and who has moved on may speak again.
+ * While an era is upcoming, a node also reports its era support every ten minutes. The anchor is
+ * the running release, which determines that support, so the node can report again right after an
+ * upgrade.
  */
 export function takeEraWord(
   input: DecideInput,
   { alarm, newest }: { readonly alarm: Alarm; readonly newest: ReleaseFacts | null }
 ): { readonly memory: EraWordMemory | null; readonly say: readonly EvidenceDraft[] } {
   const { nowMs, memory, self, believed, pool } = input
-  const held = memory.eraWord ?? null
+  const stored = memory.eraWord ?? null
   if (!self.member || self.eras?.ahead !== true) return { memory: null, say: [] }
   const seat = pool.seatOf(self.nodeKey)
-  if (seat === null) return { memory: held, say: [] }
+  if (seat === null) return { memory: stored, say: [] }
   const anchor = eraAnchor(input, seat.issuedMs)
   const interval = censusInterval(nowMs, tenMinutes)
   alarm.reached((interval + 1) * tenMinutes.everyMs)
   const name = toHex(anchor)
-  const told = held !== null && held.interval === interval ? held.told : []
-  const isSame = held !== null && held.anchor === name && held.interval === interval
+  const reported = stored !== null && stored.interval === interval ? stored.told : []
+  const isSame = stored !== null && stored.anchor === name && stored.interval === interval
   const windowMs = eraDelayMsMax
-  const dueMs = isSame ? held.dueMs : nowMs + delayOf(input, anchor, { interval, windowMs })
-  const isSaid = told.includes(name)
-  if (isSaid || !alarm.reached(dueMs)) {
-    return { memory: isSame ? held : { anchor: name, interval, dueMs, told }, say: [] }
+  const dueMs = isSame ? stored.dueMs : nowMs + uniformDelay(input, anchor, { interval, windowMs })
+  const isReported = reported.includes(name)
+  if (isReported || !alarm.reached(dueMs)) {
+    return { memory: isSame ? stored : { anchor: name, interval, dueMs, told: reported }, say: [] }
   }
-  const drawn = isDrawn(input, believed.network, { interval, newest })
-  const after = { anchor: name, interval, dueMs, told: [...told, name] }
-  return { memory: after, say: drawn ? [draftOf(input, anchor, { interval, seq: 1 })] : [] }
+  const sampled = isSampled(input, believed.network, { interval, newest })
+  const after = { anchor: name, interval, dueMs, told: [...reported, name] }
+  return { memory: after, say: sampled ? [draftCensus(input, anchor, { interval, seq: 1 })] : [] }
 }
 
-/** The release that runs, where evidence about it is taken from this node; else the network. */
+/** The running release if this node may submit evidence about it, otherwise the network id. */
 function eraAnchor({ node, pool, believed }: DecideInput, issuedMs: number): Bytes {
   const rollout = node.running === null ? null : pool.rollout(toHex(node.running))
-  const isTaken = rollout !== null && issuedMs < rollout.votersBeforeMs
-  return isTaken ? rollout.id : believed.network
+  const isAccepted = rollout !== null && issuedMs < rollout.votersBeforeMs
+  return isAccepted ? rollout.id : believed.network
 }
 
-interface Slot {
+interface DelayWindow {
   readonly interval: number
   readonly windowMs: number
 }
 
-function delayOf({ self }: DecideInput, anchor: Bytes, { interval, windowMs }: Slot): number {
+function uniformDelay({ self }: DecideInput, anchor: Bytes, { interval, windowMs }: DelayWindow): number {
   const u = draw64('census-delay', [anchor, interval, self.nodeKey])
   return Number((BigInt(Math.floor(windowMs)) * u) >> 64n)
 }
 
-/** Doublings of a fleet that nobody has counted yet: up to a million nodes. */
+/** The number of doublings that covers a fleet of up to a million nodes. */
 const levels = 20n
 
 /**
- * Where no size is known, to draw lots by: the smallest tickets speak first, and each twentieth of
- * the time lets twice as many speak as the one before. A small fleet is through in the same time;
- * in a large one the census is full by then, and its pools take no more.
+ * The delay used when the fleet size is unknown. The smallest tickets publish first, and the
+ * eligible share doubles every twentieth of the window. A small fleet finishes within the window;
+ * in a large one the census fills up early and pools accept no more.
  */
 function delayByTicket(
   { believed, self }: DecideInput,
   anchor: Bytes,
-  { interval, windowMs }: Slot
+  { interval, windowMs }: DelayWindow
 ): number {
   const ticket = censusTicket(censusSalt(believed.network, anchor, interval), self.nodeKey)
   const below = (128n << 32n) - log2q(ticket + 1n, 1n)
@@ -140,13 +141,13 @@ function delayByTicket(
   return left <= 0n ? 0 : Number((BigInt(Math.floor(windowMs)) * left) / (levels << 32n))
 }
 
-/** Nodes as they were counted last or signed with the newest plan; 0: neither. */
-function sizeOf({ pool, nowMs }: DecideInput, newest: ReleaseFacts | null): number {
+/** The larger of the last census count and the newest plan's size; 0 if unknown. */
+function fleetSize({ pool, nowMs }: DecideInput, newest: ReleaseFacts | null): number {
   return Math.max(pool.census(nowMs).nodes, newest?.rollout.bands.nodes ?? 0)
 }
 
-/** Everybody up to 1,250 nodes; above, who draws one of the smallest tickets. */
-function isDrawn(
+/** Up to 1,250 nodes, all are sampled. Above that, only those with the smallest tickets. */
+function isSampled(
   input: DecideInput,
   anchor: Bytes,
   { interval, newest }: { readonly interval: number; readonly newest: ReleaseFacts | null }
@@ -158,10 +159,10 @@ function isDrawn(
   const rollout = isFirst ? null : pool.rollout(toHex(anchor))
   if (rollout !== null && seat.issuedMs >= rollout.votersBeforeMs) return false
   const ticket = censusTicket(censusSalt(believed.network, anchor, interval), self.nodeKey)
-  return ticket < censusLine(censusMax, sizeOf(input, newest))
+  return ticket < censusLine(censusMax, fleetSize(input, newest))
 }
 
-function draftOf(
+function draftCensus(
   { self, node, pool }: DecideInput,
   anchor: Bytes,
   { interval, seq }: { readonly interval: number; readonly seq: 0 | 1 }

@@ -1,3 +1,4 @@
+/** Builds the evidence this node publishes about a rollout: enrolments, outcomes and verdicts. */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { armOf, whoOf, type Arm } from '../../crowd/bands.ts'
@@ -12,7 +13,7 @@ import { isPast } from '../decide/queue.ts'
 import type { Treatment } from '../decide/input.ts'
 import type { Mine, Run } from '../decide/memory.ts'
 
-/** What a node says about itself, and the memory that keeps it from saying it twice. */
+/** Evidence to publish, and the updated run that prevents publishing it twice. */
 export interface Spoken {
   readonly run: Run
   readonly say: readonly EvidenceDraft[]
@@ -25,53 +26,53 @@ export interface Enrolment {
 }
 
 /**
- * Enrols this node in one arm of one stage. Published or not, it is journaled at the moment it
- * switches or stays; only who was drawn speaks, and while the set lacks k better ranks.
+ * Enrols this node in one arm of a stage. The enrolment is always recorded, but published only if
+ * the node was drawn as a reporter and the pool lacks k better-ranked reports.
  */
-export function enrol(scene: Scene, run: Run, { arm, stage, standing }: Enrolment): Spoken {
-  const { input } = scene
-  if (run.mine.some((mine) => mine.stage === stage)) return { run, say: [] }
+export function enrol(context: Scene, run: Run, { arm, stage, standing }: Enrolment): Spoken {
+  const { input } = context
+  if (run.mine.some((enrolled) => enrolled.stage === stage)) return { run, say: [] }
   const { stratum } = standing
-  const drawn = drawnFor(scene, { arm, stage, standing })
-  const speaks = drawn === 'reporter'
-  const dataMask = maskOf(scene)
-  const isRestarted = arm === 'control' && drawn !== 'none' && restartsControls(scene)
-  const told: Mine = {
+  const role = reporterRole(context, { arm, stage, standing })
+  const publishes = role === 'reporter'
+  const dataMask = baselineMask(context)
+  const isRestarted = arm === 'control' && role !== 'none' && restartsControls(context)
+  const base: Mine = {
     ...(dataMask === 0 ? {} : { dataMask }),
     arm,
     stage,
     stratum,
     enrolMs: input.nowMs,
-    speaks,
+    speaks: publishes,
     seq: 0,
-    over: drawn === 'none',
+    over: role === 'none',
     ...(isRestarted ? { restarts: true as const } : {})
   }
-  const mine = drawn === 'reserve' ? { ...told, reserve: true } : told
-  const say = speaks ? [enrolment(scene, mine)] : []
-  return { run: { ...run, mine: [...run.mine, mine] }, say }
+  const enrolled = role === 'reserve' ? { ...base, reserve: true } : base
+  const say = publishes ? [draftEnrolment(context, enrolled)] : []
+  return { run: { ...run, mine: [...run.mine, enrolled] }, say }
 }
 
-/** Metrics of the policy that this node has figures of from before. */
-function maskOf({ input, facts }: Scene): number {
+/** Bit mask of the policy's metrics for which this node has a baseline. */
+function baselineMask({ input, facts }: Scene): number {
   const metrics = input.node.metrics ?? null
   if (metrics === null) return 0
   const count = metricsOf(facts.rollout.policy)?.length ?? 0
   return metrics.before & ((1 << count) - 1)
 }
 
-/** What was measured, once: at the last age that the bake waits for. */
-function measured(scene: Scene, mine: Mine, seq: number): Pick<Mine, 'metrics'> {
-  const { dataMask = 0, stage } = mine
+/** Captures the metrics once, at the last checkpoint within the bake. */
+function captureMetrics(context: Scene, enrolled: Mine, seq: number): Pick<Mine, 'metrics'> {
+  const { dataMask = 0, stage } = enrolled
   if (dataMask === 0) return {}
-  if (mine.metrics !== undefined) return { metrics: mine.metrics }
-  const { rollout } = scene.facts
+  if (enrolled.metrics !== undefined) return { metrics: enrolled.metrics }
+  const { rollout } = context.facts
   const last = inBakeOf(rollout, rollout.bands.list[stage - 1]?.bakeMs ?? 0)
   if (seq < last) return {}
-  const buckets = scene.input.node.metrics?.buckets ?? []
+  const buckets = context.input.node.metrics?.buckets ?? []
   const metrics = Array.from({ length: 5 }, (_, metric) => metric)
     .filter((metric) => ((dataMask >> metric) & 1) === 1 && buckets[metric] !== undefined)
-    // readings before and none after: the worst there is, in either arm
+    // A metric whose readings stopped gets the worst value, in either arm.
     .map((metric) => ({ checkpoint: last - 1, metric, bucket: clamp(buckets[metric] ?? 32_767) }))
   return { metrics }
 }
@@ -80,22 +81,22 @@ function clamp(bucket: number): number {
   return Math.max(-32_766, Math.min(32_767, bucket))
 }
 
-function enrolment(scene: Scene, { arm, stage, stratum, dataMask = 0 }: Mine): EvidenceDraft {
+function draftEnrolment(context: Scene, { arm, stage, stratum, dataMask = 0 }: Mine): EvidenceDraft {
   const body: EvidenceBody = { tag: 'enrol', enrol: { arm, stratum, dataMask } }
-  return draftOf(scene, { stage, seq: 0, body })
+  return draftEvidence(context, { stage, seq: 0, body })
 }
 
 /** Whether a node would report on a stage, or be in reserve for it, if it enrolled now. */
-export function isReporter(scene: Scene, it: Enrolment): boolean {
-  return drawnFor(scene, it) !== 'none'
+export function isReporter(context: Scene, options: Enrolment): boolean {
+  return reporterRole(context, options) !== 'none'
 }
 
-/** Whether a node may report at all, and is one of the k that do or of those held in reserve. */
-function drawnFor(scene: Scene, it: Enrolment): 'reporter' | 'reserve' | 'none' {
-  const { arm, stage, standing } = it
-  const { facts, input } = scene
+/** Whether the node is one of the k reporters, a reserve, or neither. */
+function reporterRole(context: Scene, options: Enrolment): 'reporter' | 'reserve' | 'none' {
+  const { arm, stage, standing } = options
+  const { facts, input } = context
   const band = facts.rollout.bands.list[stage - 1]
-  if (band === undefined || !mayReport(scene, it)) return 'none'
+  if (band === undefined || !mayReport(context, options)) return 'none'
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
   const place = { stage, arm, stratum: standing.stratum, rank }
   const isBelow = rank < (arm === 'treated' ? band.lineT : band.lineC)
@@ -105,112 +106,112 @@ function drawnFor(scene: Scene, it: Enrolment): 'reporter' | 'reserve' | 'none' 
   return isReserve ? 'reserve' : 'none'
 }
 
-function mayReport(scene: Scene, { arm, stage, standing }: Enrolment): boolean {
-  const { input, facts } = scene
+function mayReport(context: Scene, { arm, stage, standing }: Enrolment): boolean {
+  const { input, facts } = context
   const { rollout } = facts
   const { nodeKey, member } = input.self
   const { seat, u, stratum } = standing
   if (!member || seat === null) return false
   if (rollout.excluded.has(toHex(nodeKey))) return false
   if (seat.issuedMs >= rollout.reportersBeforeMs) return false
-  // readers know the tier of the certificate only: who waits longer is not counted
+  // Peers know only the certified tier, so a node delayed by a higher local tier is not counted.
   return armOf(rollout.bands, stage, { u, who: whoOf(stratum), lag: lagIn(rollout, seat) }) === arm
 }
 
-/** Outcomes that are due, of every enrolment of this node in this rollout. */
-export function report(scene: Scene, run: Run): Spoken {
-  const isQuiet = ({ over, reserve, speaks }: Mine) =>
-    over && (reserve !== true || speaks || run.calledUp !== true)
+/** Builds the due outcomes for all of this node's enrolments in the rollout. */
+export function report(context: Scene, run: Run): Spoken {
+  const isQuiet = ({ over, reserve, speaks: publishes }: Mine) =>
+    over && (reserve !== true || publishes || run.calledUp !== true)
   if (run.mine.every(isQuiet)) return { run, say: [] }
   let next = run
   const say: EvidenceDraft[] = []
-  run.mine.forEach((mine, i) => {
-    const told = mine.over ? null : tell(scene, next, mine)
-    if (told !== null) next = withTold(next, i, told)
-    const now = next.mine[i] ?? mine
-    const called = callUp(scene, next, now)
-    if (called !== null) next = withTold(next, i, called)
-    // who is in reserve only keeps what it would have said
-    say.push(...(called?.say ?? (now.speaks ? (told?.say ?? []) : [])))
+  run.mine.forEach((enrolled, i) => {
+    const update = enrolled.over ? null : nextOutcome(context, next, enrolled)
+    if (update !== null) next = applyUpdate(next, i, update)
+    const current = next.mine[i] ?? enrolled
+    const called = callUp(context, next, current)
+    if (called !== null) next = applyUpdate(next, i, called)
+    // Reserve reporters record outcomes without publishing them.
+    say.push(...(called?.say ?? (current.speaks ? (update?.say ?? []) : [])))
   })
   return { run: next, say }
 }
 
-function tell(scene: Scene, run: Run, mine: Mine): Told | null {
-  return mine.arm === 'treated' ? tellTreated(scene, run, mine) : tellControl(scene, mine)
+function nextOutcome(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+  return enrolled.arm === 'treated' ? treatedOutcome(context, run, enrolled) : controlOutcome(context, enrolled)
 }
 
-function withTold(run: Run, i: number, told: Told): Run {
-  const mine = run.mine.map((held, j) => (i === j ? told.mine : held))
-  return { ...run, ...told.run, mine }
+function applyUpdate(run: Run, i: number, update: OutcomeUpdate): Run {
+  const enrolled = run.mine.map((existing, j) => (i === j ? update.mine : existing))
+  return { ...run, ...update.run, mine: enrolled }
 }
 
-/** A hold calls up those in reserve: they enrolled before treatment, and say what came of it. */
-function callUp(scene: Scene, run: Run, mine: Mine): Told | null {
-  if (run.calledUp !== true || mine.reserve !== true || mine.speaks) return null
-  const { arm, stage, stratum, seq, failed } = mine
+/** During a hold, a reserve reporter publishes its earlier enrolment and latest outcome. */
+function callUp(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+  if (run.calledUp !== true || enrolled.reserve !== true || enrolled.speaks) return null
+  const { arm, stage, stratum, seq, failed } = enrolled
   if (stage !== run.stage) return null
-  const { input, facts } = scene
+  const { input, facts } = context
   const rank = reporterRank(facts.rollout.lottery, stage, input.self.nodeKey)
   const place = { stage, arm, stratum, rank, calledUp: true }
   if (!input.pool.lacksReport(facts.hex, place)) return null
-  const say = [enrolment(scene, mine)]
+  const say = [draftEnrolment(context, enrolled)]
   const result = failed === undefined ? 'ok' : 'fail'
   const { cause, tries } = failed ?? { cause: 'none' as const, tries: 0 }
-  if (seq > 0) say.push(outcome(scene, mine, { seq, result, cause, tries }))
-  return { mine: { ...mine, speaks: true }, say }
+  if (seq > 0) say.push(draftOutcome(context, enrolled, { seq, result, cause, tries }))
+  return { mine: { ...enrolled, speaks: true }, say }
 }
 
-interface Told {
+interface OutcomeUpdate {
   readonly mine: Mine
   readonly say: readonly EvidenceDraft[]
   readonly run?: Partial<Run>
 }
 
-function tellTreated(scene: Scene, run: Run, mine: Mine): Told | null {
-  const { treatment } = scene.input.node
-  const { facts } = scene
+function treatedOutcome(context: Scene, run: Run, enrolled: Mine): OutcomeUpdate | null {
+  const { treatment } = context.input.node
+  const { facts } = context
   if (treatment === null || toHex(treatment.release) !== facts.hex) return null
   const isOwn = treatment.resume === run.resume
   if (treatment.state === 'failed') {
-    return isOwn ? tellFailed(scene, run, { mine, treatment }) : null
+    return isOwn ? failedUpgradeOutcome(context, run, { mine: enrolled, treatment }) : null
   }
-  // enrolled as running after a resume: its age counts from there, earlier tries are history
-  const sinceMs = isOwn ? treatment.startedMs : mine.enrolMs
-  return tellAge(scene, mine, { sinceMs, tries: isOwn ? treatment.tries : 0 })
+  // After a resume, age counts from the new enrolment and earlier attempts are ignored.
+  const sinceMs = isOwn ? treatment.startedMs : enrolled.enrolMs
+  return checkpointOutcome(context, enrolled, { sinceMs, tries: isOwn ? treatment.tries : 0 })
 }
 
-function keptFor({ reserve }: Mine, cause: Cause, tries: number): Pick<Mine, 'failed'> {
+function reserveFailure({ reserve }: Mine, cause: Cause, tries: number): Pick<Mine, 'failed'> {
   return reserve === true ? { failed: { cause, tries } } : {}
 }
 
-/** One retry, where a single node decides: plan small, and first stages of at most four. */
-function tellFailed(
-  scene: Scene,
+/** Allows one retry where a single node is decisive: small plans and first stages of up to four. */
+function failedUpgradeOutcome(
+  context: Scene,
   run: Run,
-  { mine, treatment }: { readonly mine: Mine; readonly treatment: Treatment }
-): Told | null {
-  const { input, facts } = scene
+  { mine: enrolled, treatment }: { readonly mine: Mine; readonly treatment: Treatment }
+): OutcomeUpdate | null {
+  const { input, facts } = context
   const tries = Math.max(1, treatment.tries)
   if (run.failedTries >= tries) return null
-  const own = toHex(input.self.nodeKey)
+  const ownKey = toHex(input.self.nodeKey)
   const others = input.pool
     .reporters(facts.hex)
-    .reduce((all, { hex, live }) => (hex === own ? all : all + live.tries), 0)
+    .reduce((sum, { hex, live }) => (hex === ownKey ? sum : sum + live.tries), 0)
   const memory = { failedMs: input.nowMs, failedTries: tries }
-  const isFirst = tries === 1 && others === 0 && mine.seq === 0 && retries(scene)
+  const isFirst = tries === 1 && others === 0 && enrolled.seq === 0 && allowsRetry(context)
   if (isFirst) {
-    // told at checkpoint 0, which alone proves nothing: "alive on the old version, one try failed"
-    const say = [outcome(scene, mine, { seq: 1, result: 'ok', cause: treatment.cause, tries })]
-    return { mine: { ...mine, seq: 1 }, say, run: memory }
+    // An `ok` at checkpoint 0 is not a success. It means "one attempt failed, still alive".
+    const say = [draftOutcome(context, enrolled, { seq: 1, result: 'ok', cause: treatment.cause, tries })]
+    return { mine: { ...enrolled, seq: 1 }, say, run: memory }
   }
   const age = input.nowMs - treatment.startedMs
-  const seq = Math.min(5, Math.max(mine.seq, passed(scene, age)) + 1)
-  return { ...failsAt(scene, mine, { seq, cause: treatment.cause, tries }), run: memory }
+  const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+  return { ...recordFailure(context, enrolled, { seq, cause: treatment.cause, tries }), run: memory }
 }
 
-/** Whether a first failure of a treated node is repeated before it counts. */
-function retries({ facts }: Scene): boolean {
+/** Whether a treated node retries its first failure before it counts. */
+function allowsRetry({ facts }: Scene): boolean {
   const { bands, policy } = facts.rollout
   if (bands.small) return true
   const first = bands.list[0]
@@ -218,92 +219,91 @@ function retries({ facts }: Scene): boolean {
   return Math.min(first.kT * PPM, bands.nodes * first.widthPpm) <= 4 * PPM
 }
 
-function tellControl(scene: Scene, mine: Mine): Told | null {
-  const { running } = scene.input.node
-  const hasSwitched = running !== null && toHex(running) === scene.facts.hex
-  if (hasSwitched || isPast(scene.input, scene.facts))
-    return { mine: { ...mine, over: true }, say: [] }
-  if (mine.restarts) return tellRestarted(scene, mine)
-  return tellAge(scene, mine, { sinceMs: mine.enrolMs, tries: 0 })
+function controlOutcome(context: Scene, enrolled: Mine): OutcomeUpdate | null {
+  const { running } = context.input.node
+  const hasSwitched = running !== null && toHex(running) === context.facts.hex
+  if (hasSwitched || isPast(context.input, context.facts))
+    return { mine: { ...enrolled, over: true }, say: [] }
+  if (enrolled.restarts) return restartOutcome(context, enrolled)
+  return checkpointOutcome(context, enrolled, { sinceMs: enrolled.enrolMs, tries: 0 })
 }
 
-/** One that starts anew what it runs is as old as that start, and fails with it. */
-function tellRestarted(scene: Scene, mine: Mine): Told | null {
-  const { restarted = null } = scene.input.node
-  const isOwn = restarted !== null && restarted.atMs === (mine.sinceMs ?? restarted.atMs)
-  if (isOwn && restarted.atMs >= mine.enrolMs && restarted.state === 'failed') {
-    const age = scene.input.nowMs - restarted.atMs
-    const seq = Math.min(5, Math.max(mine.seq, passed(scene, age)) + 1)
-    return failsAt(scene, mine, { seq, cause: restarted.cause, tries: 1 })
+/** A restarted control's age counts from the restart, and a failed restart is a failure. */
+function restartOutcome(context: Scene, enrolled: Mine): OutcomeUpdate | null {
+  const { restarted = null } = context.input.node
+  const isOwn = restarted !== null && restarted.atMs === (enrolled.sinceMs ?? restarted.atMs)
+  if (isOwn && restarted.atMs >= enrolled.enrolMs && restarted.state === 'failed') {
+    const age = context.input.nowMs - restarted.atMs
+    const seq = Math.min(5, Math.max(enrolled.seq, checkpointsPassed(context, age)) + 1)
+    return recordFailure(context, enrolled, { seq, cause: restarted.cause, tries: 1 })
   }
-  if (mine.sinceMs !== undefined) return tellAge(scene, mine, { sinceMs: mine.sinceMs, tries: 0 })
-  if (restarted === null || restarted.atMs < mine.enrolMs) return null
-  const since = { ...mine, sinceMs: restarted.atMs }
-  const told = tellAge(scene, since, { sinceMs: since.sinceMs, tries: 0 })
-  return told ?? { mine: since, say: [] }
+  if (enrolled.sinceMs !== undefined) return checkpointOutcome(context, enrolled, { sinceMs: enrolled.sinceMs, tries: 0 })
+  if (restarted === null || restarted.atMs < enrolled.enrolMs) return null
+  const since = { ...enrolled, sinceMs: restarted.atMs }
+  const update = checkpointOutcome(context, since, { sinceMs: since.sinceMs, tries: 0 })
+  return update ?? { mine: since, say: [] }
 }
 
 /**
- * `ok` at the last age passed implies every one before it, so only that one is said. A crash loop
- * is said as soon as it is one, bad health at the next age: alike in both arms.
+ * Reports only the latest checkpoint passed, which implies the earlier ones. In both arms, a crash
+ * loop is reported immediately and bad health at the next checkpoint.
  */
-function tellAge(
-  scene: Scene,
-  mine: Mine,
+function checkpointOutcome(
+  context: Scene,
+  enrolled: Mine,
   { sinceMs, tries }: { readonly sinceMs: number; readonly tries: number }
-): Told | null {
-  const { input, facts, alarm } = scene
+): OutcomeUpdate | null {
+  const { input, facts, alarm } = context
   const { loopedMs = null, isBad = false } = input.node.health ?? {}
-  const seq = passed(scene, input.nowMs - sinceMs)
+  const seq = checkpointsPassed(context, input.nowMs - sinceMs)
   if (loopedMs !== null && loopedMs > sinceMs) {
-    const next = Math.min(5, Math.max(mine.seq, seq) + 1)
-    return failsAt(scene, mine, { seq: next, cause: 'crash-loop', tries: tries + 1 })
+    const next = Math.min(5, Math.max(enrolled.seq, seq) + 1)
+    return recordFailure(context, enrolled, { seq: next, cause: 'crash-loop', tries: tries + 1 })
   }
-  for (let c = seq; c < 5; c++) alarm.reached(sinceMs + checkpointMs(scene, c))
-  // plan small keeps checkpoint 0 for a failed try that is repeated
-  if (seq <= mine.seq || (facts.rollout.bands.small && seq < 2)) return null
-  if (isBad) return failsAt(scene, mine, { seq, cause: 'health', tries: tries + 1 })
-  const now = { ...mine, ...measured(scene, mine, seq) }
-  const say = [outcome(scene, now, { seq, result: 'ok', cause: 'none', tries })]
-  return { mine: { ...now, seq, over: seq >= 5 }, say }
+  for (let c = seq; c < 5; c++) alarm.reached(sinceMs + checkpointMs(context, c))
+  // Small plans reserve checkpoint 0 for announcing a retry.
+  if (seq <= enrolled.seq || (facts.rollout.bands.small && seq < 2)) return null
+  if (isBad) return recordFailure(context, enrolled, { seq, cause: 'health', tries: tries + 1 })
+  const current = { ...enrolled, ...captureMetrics(context, enrolled, seq) }
+  const say = [draftOutcome(context, current, { seq, result: 'ok', cause: 'none', tries })]
+  return { mine: { ...current, seq, over: seq >= 5 }, say }
 }
 
-/** A failure is the last word of a node in a stage. */
-function failsAt(
-  scene: Scene,
-  mine: Mine,
+/** A failure is a node's final outcome in a stage. */
+function recordFailure(
+  context: Scene,
+  enrolled: Mine,
   { seq, cause, tries }: { readonly seq: number; readonly cause: Cause; readonly tries: number }
-): Told {
-  const say = [outcome(scene, mine, { seq, result: 'fail', cause, tries })]
-  return { mine: { ...mine, seq, over: true, ...keptFor(mine, cause, tries) }, say }
+): OutcomeUpdate {
+  const say = [draftOutcome(context, enrolled, { seq, result: 'fail', cause, tries })]
+  return { mine: { ...enrolled, seq, over: true, ...reserveFailure(enrolled, cause, tries) }, say }
 }
 
-/** Checkpoints passed at an age. */
-function passed(scene: Scene, ageMs: number): number {
+function checkpointsPassed(context: Scene, ageMs: number): number {
   let count = 0
-  while (count < 5 && checkpointMs(scene, count) <= ageMs) count++
+  while (count < 5 && checkpointMs(context, count) <= ageMs) count++
   return count
 }
 
-function outcome(
-  scene: Scene,
+function draftOutcome(
+  context: Scene,
   { arm, stage, stratum, dataMask = 0, metrics = [] }: Mine,
-  it: {
+  options: {
     readonly seq: number
     readonly result: 'ok' | 'fail'
     readonly cause: Cause
     readonly tries: number
   }
 ): EvidenceDraft {
-  const { result, cause, tries, seq } = it
+  const { result, cause, tries, seq } = options
   const body: EvidenceBody = {
     tag: 'outcome',
     outcome: { arm, stratum, dataMask, result, cause, tries, metrics }
   }
-  return draftOf(scene, { stage, seq, body })
+  return draftEvidence(context, { stage, seq, body })
 }
 
-function draftOf(
+function draftEvidence(
   { facts }: Scene,
   {
     stage,
@@ -315,12 +315,12 @@ function draftOf(
   return { subject: id.slice(0, 16), stage, interval: resume, seq, ttlS: 0, body }
 }
 
-/** A verdict for those who are away: by drawn nodes with full evidence of their own (S105). */
-export function verdict(scene: Scene, run: Run): Spoken {
-  const said = wordFor(run, scene)
-  const nothing = { run, say: [] }
-  if (said === null || run.away) return nothing
-  const { input, facts } = scene
+/** Builds a verdict for offline nodes to follow. Only drawn voters with full evidence do (S105). */
+export function verdict(context: Scene, run: Run): Spoken {
+  const due = dueVerdict(run, context)
+  const unchanged = { run, say: [] }
+  if (due === null || run.away) return unchanged
+  const { input, facts } = context
   const { nodeKey, member } = input.self
   const { rollout } = facts
   const seat = input.pool.seatOf(nodeKey)
@@ -331,21 +331,21 @@ export function verdict(scene: Scene, run: Run): Spoken {
     seat.issuedMs < rollout.votersBeforeMs &&
     !rollout.excluded.has(toHex(nodeKey)) &&
     verdictRank(rollout.lottery, nodeKey) < verdictLine(rollout.bands.nodes)
-  const noted: Run = { ...run, saidStage: said.stage, saidWord: said.word }
-  if (!isVoter || !input.pool.lacksVerdict(facts.hex, said.word, nodeKey)) {
-    return { run: noted, say: [] }
+  const updated: Run = { ...run, saidStage: due.stage, saidWord: due.word }
+  if (!isVoter || !input.pool.lacksVerdict(facts.hex, due.word, nodeKey)) {
+    return { run: updated, say: [] }
   }
-  if (!isSettled(scene, run.seenMs) || !isCovered(scene, run)) return nothing
-  const body: EvidenceBody = { tag: 'verdict', verdict: { word: said.word } }
-  return { run: noted, say: [draftOf(scene, { stage: said.stage, seq: said.stage, body })] }
+  if (!isSettled(context, run.seenMs) || !isCovered(context, run)) return unchanged
+  const body: EvidenceBody = { tag: 'verdict', verdict: { word: due.word } }
+  return { run: updated, say: [draftEvidence(context, { stage: due.stage, seq: due.stage, body })] }
 }
 
-function wordFor(
+function dueVerdict(
   run: Run,
   { facts }: Scene
 ): { readonly word: 'widen-to' | 'halted' | 'completed'; readonly stage: number } | null {
   const last = facts.rollout.bands.list.length
-  // one node says one end: a completed rollout that halts later is told by the halt alone
+  // A node publishes at most one final verdict.
   if (run.saidWord === 'halted' || run.saidWord === 'completed') return null
   if (run.phase === 'halted') return { word: 'halted', stage: run.haltStage ?? 1 }
   if (run.phase === 'completed') return { word: 'completed', stage: last }

@@ -1,34 +1,35 @@
+/** Advances a rollout's state machine from local evidence or from the fleet's verdicts. */
 import { isCovered, type Scene } from './scene.ts'
 import { stepSmall } from './small.ts'
 import { stepStaged } from './staged.ts'
 import type { Run } from '../decide/memory.ts'
 
-/** Steps in one look: a node that slept crosses each stage at most a few times. */
+/** Enough steps for a node that was offline to catch up through all stages. */
 const stepsMax = 256
 
-/** Repeats the step until nothing moves. */
-export function advance(scene: Scene, run: Run): Run {
-  const step = scene.facts.rollout.bands.small ? stepSmall : stepStaged
-  let held = run
+/** Steps the run until it stops changing. */
+export function advance(context: Scene, run: Run): Run {
+  const step = context.facts.rollout.bands.small ? stepSmall : stepStaged
+  let current = run
   for (let i = 0; i < stepsMax; i++) {
-    const next = step(scene, held)
-    if (next === held) return held
-    held = next
+    const next = step(context, current)
+    if (next === current) return current
+    current = next
   }
-  return held
+  return current
 }
 
 /**
- * The end of a rollout as the majority of drawn voters tells it, for a node that was away or does
- * not hold the evidence itself. Who holds full evidence of its own uses that (S105).
+ * Adopts the majority's final verdict if this node was offline or lacks evidence. A node with full
+ * evidence decides for itself (S105).
  */
-export function adopt(scene: Scene, run: Run): Run {
-  const { input, facts } = scene
+export function adopt(context: Scene, run: Run): Run {
+  const { input, facts } = context
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag !== 'halted' && reading.tag !== 'completed') return run
   if (run.phase === 'halted' || run.phase === 'completed' || run.phase === 'ended') return run
-  const isLost = run.away || run.phase === 'waiting' || !isCovered(scene, run)
-  if (!isLost) return run
+  const lacksEvidence = run.away || run.phase === 'waiting' || !isCovered(context, run)
+  if (!lacksEvidence) return run
   return reading.tag === 'halted'
     ? { ...run, phase: 'halted', haltStage: reading.stage, away: true }
     : { ...run, phase: 'completed', away: true }

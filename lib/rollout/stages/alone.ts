@@ -1,31 +1,31 @@
+/** If no shadow passed, a single node upgrades before the first stage opens (S115). */
 import type { U64 } from '../../crowd/draws.ts'
 import type { Reporter } from '../../crowd/sets/reporter.ts'
 import type { Run } from '../decide/memory.ts'
 import { checkpointMs, type Scene } from './scene.ts'
 
-/** Where nobody could look at a release in a shadow, so many go alone, one by one (S115). */
-const aloneMax = 2
+/** The maximum number of solo canaries, tried one after another. */
+const canariesMax = 2
 
-/** Whoever went alone so far. */
-interface Alone {
-  /** Failed, or were not heard of again in time. */
+interface SoloProgress {
+  /** Canaries that failed or did not report in time. */
   readonly lost: number
   readonly isUnderWay: boolean
-  /** From when on the next one may go. */
+  /** The earliest time for the next canary. */
   readonly nextMs: number
 }
 
-function lookAlone({ input, facts, alarm }: Scene, run: Run): Alone {
+function soloProgress({ input, facts, alarm }: Scene, run: Run): SoloProgress {
   const { time } = facts.rollout.policy
-  const grantMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
+  const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
   const bakeMs = checkpointMs({ input, facts, alarm }, 1)
   let lost = 0
   let isUnderWay = false
   let nextMs = run.startMs
-  for (const one of input.pool.reporters(facts.hex)) {
-    if (one.arm !== 'treated') continue
-    const hasFailed = one.live.result === 'fail'
-    const untilMs = one.heardMs + bakeMs + (hasFailed ? 0 : grantMs)
+  for (const reporter of input.pool.reporters(facts.hex)) {
+    if (reporter.arm !== 'treated') continue
+    const hasFailed = reporter.live.result === 'fail'
+    const untilMs = reporter.heardMs + bakeMs + (hasFailed ? 0 : graceMs)
     if (hasFailed || alarm.reached(untilMs)) lost++
     else isUnderWay = true
     nextMs = Math.max(nextMs, untilMs)
@@ -34,39 +34,39 @@ function lookAlone({ input, facts, alarm }: Scene, run: Run): Alone {
 }
 
 /**
- * The first node went alone; its report at checkpoint 1 opens the stage. In an open network keys
- * cost nothing, and silence of some keeps the others for `openHold` at most (S61).
+ * Opens the stage once a canary reports success at checkpoint 1. In an open network anyone can
+ * create keys, so silent canaries delay the others for at most `openHold` (S61).
  */
-export function aloneOver(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
+export function aloneOver(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
   if (!run.solo) return run
   const { openHoldMs } = facts.rollout.policy.gate
-  const isOver = input.pool.isOpen && alarm.reached(run.startMs + openHoldMs)
-  const isWell = isOver || input.pool.reporters(facts.hex).some(hasBaked)
-  return isWell ? { ...run, solo: false, startMs: input.nowMs } : run
+  const isExpired = input.pool.isOpen && alarm.reached(run.startMs + openHoldMs)
+  const mayOpen = isExpired || input.pool.reporters(facts.hex).some(hasBaked)
+  return mayOpen ? { ...run, solo: false, startMs: input.nowMs } : run
 }
 
 function hasBaked({ live }: Reporter): boolean {
   return live.result === 'ok' && live.seq >= 2
 }
 
-/** Why nobody goes any more: two were lost, and only people can say whether a third should. */
-export function whyNobodyAlone(scene: Scene, run: Run): string | null {
-  if (!run.solo || scene.input.pool.isOpen) return null
-  const { lost } = lookAlone(scene, run)
-  if (lost < aloneMax) return null
-  return `${lost} nodes went alone, and none of them said that it fares well`
+/** The reason to stall after two lost canaries, or null. Only the signers can then continue. */
+export function whyNobodyAlone(context: Scene, run: Run): string | null {
+  if (!run.solo || context.input.pool.isOpen) return null
+  const { lost } = soloProgress(context, run)
+  if (lost < canariesMax) return null
+  return `${lost} nodes went alone, and none of them reported success`
 }
 
 /**
- * Whether this node is the one that goes alone: the smallest place, as the bound doubles with each
- * `settle` until somebody is below it.
+ * Whether this node is the next canary. The lowest position goes first: the bound doubles every
+ * `settle` until a node falls below it.
  */
-export function isMyTurnAlone(scene: Scene, run: Run, u: U64): boolean {
-  const { input, facts, alarm } = scene
+export function isMyTurnAlone(context: Scene, run: Run, u: U64): boolean {
+  const { input, facts, alarm } = context
   if (run.mine.some(({ arm }) => arm === 'treated')) return true
-  const { lost, isUnderWay, nextMs } = lookAlone(scene, run)
-  if (lost >= aloneMax || isUnderWay || !alarm.reached(nextMs)) return false
+  const { lost, isUnderWay, nextMs } = soloProgress(context, run)
+  if (lost >= canariesMax || isUnderWay || !alarm.reached(nextMs)) return false
   const { settleMs } = facts.rollout.policy.gate
   const ticks = Math.floor((input.nowMs - nextMs) / settleMs)
   alarm.reached(nextMs + (ticks + 1) * settleMs)

@@ -1,3 +1,4 @@
+/** Delays the reports of a node that returns after more than a week offline (S45). */
 import { PPM } from '../../base/units.ts'
 import { forText } from '../decide/against.ts'
 import type { Run } from '../decide/memory.ts'
@@ -6,47 +7,46 @@ import { isReporter } from '../say/own.ts'
 import { armsAt, bandAt, tinyNodes, type Scene, type Standing } from './scene.ts'
 
 /**
- * From when on a node that was away for more than a week reports on the stage that is open (S45),
- * in unix ms; null: as everybody. By rank everybody is asked, a stage of a few nodes would be
- * passed over without them, and one that must be filled soon would stall. Both arms go by the same.
+ * When the node may report on the current stage, in either arm, or null for no delay. There is none
+ * in small plans, which need every node, in tiny stages, which would be skipped, or with a short
+ * fill deadline, which would stall.
  */
-function backMs(scene: Scene, run: Run): number | null {
-  const fromMs = reportsFromMs(scene.input)
-  const band = fromMs === null ? undefined : bandAt(scene, run.stage)
+function quietEndMs(context: Scene, run: Run): number | null {
+  const fromMs = reportsFromMs(context.input)
+  const band = fromMs === null ? undefined : bandAt(context, run.stage)
   if (band === undefined) return null
-  const { bands, policy } = scene.facts.rollout
-  const isTiny = bands.nodes * armsAt(scene, band).treatedPpm <= tinyNodes * PPM
+  const { bands, policy } = context.facts.rollout
+  const isTiny = bands.nodes * armsAt(context, band).treatedPpm <= tinyNodes * PPM
   const isBrief = policy.plan.fillWithinMs <= 2 * quietMs
   return bands.small || isTiny || isBrief ? null : fromMs
 }
 
-/** Whether this node was away for so long that it is in no arm yet. */
-export function isJustBack(scene: Scene, run: Run): boolean {
-  const fromMs = backMs(scene, run)
-  return fromMs !== null && !scene.alarm.reached(fromMs)
+/** Whether the node is still in its quiet period and so belongs to no arm. */
+export function isJustBack(context: Scene, run: Run): boolean {
+  const fromMs = quietEndMs(context, run)
+  return fromMs !== null && !context.alarm.reached(fromMs)
 }
 
-/** When the stage that is open began for this node: not before it may report. */
-export function openedMs(scene: Scene, run: Run): number {
-  return Math.max(run.startMs, backMs(scene, run) ?? 0)
+/** The stage's effective start for this node: no earlier than it may report. */
+export function openedMs(context: Scene, run: Run): number {
+  return Math.max(run.startMs, quietEndMs(context, run) ?? 0)
 }
 
 /**
- * Whether somebody waits for the report of this node in its own stage, by a quota or because one
- * node goes alone. Then it lets its turn wait until it may report: a fleet that was away as a whole
- * would else switch in silence, and stall. Others lose no time, and neither does who leaves a
- * broken release.
+ * Whether a quota or a solo canary needs this node's report. If so, it postpones its upgrade until
+ * it may report; otherwise a fleet that was entirely offline would upgrade unreported and stall.
+ * Other nodes, including those leaving a broken release, do not wait.
  */
-export function isAwaited(scene: Scene, run: Run, standing: Standing): boolean {
+export function isAwaited(context: Scene, run: Run, standing: Standing): boolean {
   if (run.solo) return true
-  const quota = bandAt(scene, run.stage)?.qT ?? 0
-  return quota > 0 && isReporter(scene, { arm: 'treated', stage: run.stage, standing })
+  const quota = bandAt(context, run.stage)?.qT ?? 0
+  return quota > 0 && isReporter(context, { arm: 'treated', stage: run.stage, standing })
 }
 
-/** What keeps this node from reporting, for `why`; null: nothing of that kind. */
-export function backText(scene: Scene, run: Run): string | null {
-  const { input } = scene
-  if (!isJustBack(scene, run)) return null
-  const left = forText((backMs(scene, run) ?? input.nowMs) - input.nowMs)
+/** Describes the quiet period for `why`, or returns null. */
+export function backText(context: Scene, run: Run): string | null {
+  const { input } = context
+  if (!isJustBack(context, run)) return null
+  const left = forText((quietEndMs(context, run) ?? input.nowMs) - input.nowMs)
   return `away for more than a week, it reports nothing for ${left} yet`
 }

@@ -5,9 +5,9 @@ import { censusMax, type Member } from '../../crowd/sets/census.ts'
 import type { DecideInput } from '../decide/input.ts'
 
 /**
- * How many of the fleet a draw sends to the treated arm of a stage, counted one by one; null where
- * the census is only an estimate. A stage of ten may turn out to have two, and would wait a week
- * for the third.
+ * Counts the nodes actually assigned to a stage's treated arm, or returns null if the census is
+ * only an estimate. A stage expected to have ten nodes may get two, and would otherwise wait a week
+ * for a third.
  */
 export function drawnInto(
   { pool, nowMs }: Pick<DecideInput, 'pool' | 'nowMs'>,
@@ -17,19 +17,19 @@ export function drawnInto(
   const members = pool.members(nowMs)
   const isExact = members.length < censusMax && members.length * 10 >= rollout.bands.nodes * 9
   if (!isExact || rollout.bands.list[stage - 1]?.who === 1) return null
-  const held = counts.get(members) ?? new Map<string, number>()
-  counts.set(members, held)
+  const byStage = cache.get(members) ?? new Map<string, number>()
+  cache.set(members, byStage)
   const key = `${rollout.hex} ${stage}`
-  const known = held.get(key)
-  if (known !== undefined) return known
+  const cached = byStage.get(key)
+  if (cached !== undefined) return cached
   const count = members.filter((member) => {
     const seat = pool.seatOf(member.key)
     const lag = seat === null ? 0 : lagIn(rollout, seat)
     const u = placeOf(rollout.lottery.seed, member.key)
     return armOf(rollout.bands, stage, { u, who: 0, lag }) === 'treated'
   }).length
-  held.set(key, count)
+  byStage.set(key, count)
   return count
 }
 
-const counts = new WeakMap<readonly Member[], Map<string, number>>()
+const cache = new WeakMap<readonly Member[], Map<string, number>>()

@@ -1,45 +1,46 @@
+/** Tracks whose turn it is in a small plan, and skips nodes that do not take theirs. */
 import { toHex } from '../../base/bytes.ts'
 import type { Member } from '../../crowd/sets/census.ts'
 import { checkpointMs, type Scene } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
-/** Who waits, next first, and how many of them may go now. */
+/** The waiting nodes in order, and how many may start now. */
 interface Queue {
   readonly waiting: readonly Member[]
   readonly free: number
 }
 
 /**
- * Notes who is next: this node to go after a second look, others to be passed over in time. Who has
- * been passed over stands last, in its own eyes too: else it goes beside those who passed it.
+ * Records since when each node has been next, and moves those that time out to the back. A node
+ * applies this to itself too, or it would upgrade together with those that skipped it.
  */
-export function queueUp(scene: Scene, run: Run, { waiting, free }: Queue): Run {
-  const { input, alarm } = scene
+export function queueUp(context: Scene, run: Run, { waiting, free }: Queue): Run {
+  const { input, alarm } = context
   const { nowMs } = input
-  const own = toHex(input.self.nodeKey)
+  const ownKey = toHex(input.self.nodeKey)
   const front: Record<string, number> = {}
   let late = run.late
   const next = waiting.slice(0, free)
-  // Where all may go at once nobody is in anybody's way.
-  const isCrowded = waiting.length > next.length
+  // No node needs to be skipped if all may start at once.
+  const hasBacklog = waiting.length > next.length
   for (const { hex } of next) {
-    const sinceMs = (hex === own ? run.nextMs : run.front[hex]) ?? nowMs
-    if (isCrowded && alarm.reached(sinceMs + turnMs(scene, hex === own))) {
+    const sinceMs = (hex === ownKey ? run.nextMs : run.front[hex]) ?? nowMs
+    if (hasBacklog && alarm.reached(sinceMs + turnTimeoutMs(context, hex === ownKey))) {
       late = [...late.filter((other) => other !== hex), hex]
     } else front[hex] = sinceMs
   }
-  const { [own]: nextMs = null, ...others } = front
+  const { [ownKey]: nextMs = null, ...others } = front
   const same = nextMs === run.nextMs && late === run.late && equalFront(others, run.front)
   return same ? run : { ...run, nextMs, front: others, late }
 }
 
 /**
- * How long the next one may take to go. Itself it gives up two settles before the others pass it
- * over, so that they hear in time of one that went at the last moment.
+ * How long a node has to take its turn. It gives up two settle periods before its peers skip it, so
+ * that they learn of a last-moment start in time.
  */
-function turnMs(scene: Scene, isSelf: boolean): number {
-  const { settleMs } = scene.facts.rollout.policy.gate
-  return 2 * (checkpointMs(scene, 1) + (isSelf ? 0 : settleMs))
+function turnTimeoutMs(context: Scene, isSelf: boolean): number {
+  const { settleMs } = context.facts.rollout.policy.gate
+  return 2 * (checkpointMs(context, 1) + (isSelf ? 0 : settleMs))
 }
 
 function equalFront(

@@ -1,3 +1,4 @@
+/** Determines which members take part in a small plan, and in which order. */
 import type { Bytes } from '../../base/bytes.ts'
 import { placeOf } from '../../crowd/draws.ts'
 import type { PoolView } from '../../crowd/pool-view.ts'
@@ -10,36 +11,36 @@ import type { Scene } from './scene.ts'
 const noRelease = '0000000000000000'
 
 /**
- * A first install is outside of any plan. But who said that it runs nothing before it knew of this
- * release has installed one since, as far as anybody knows: who passes it over goes beside it.
+ * Whether a member is doing a first install, which is outside the plan. One that reported running
+ * nothing before it knew of this release may have installed another since, so it stays queued.
  */
 export function isOutside({ running, about }: Member, prefix: string): boolean {
   return running === noRelease && about === prefix
 }
 
-/** Releases above this one, as a census names them: who runs one by hand waits for nothing here. */
+/** Census prefixes of the newer releases. Nodes that run one are not part of this rollout. */
 export function newerThan({ input, facts }: Scene): ReadonlySet<string> {
   const all = releasesOf(input.believed, input.self.channel)
-  const above = all.filter(({ known }) => compareOrder(known.body, facts.known.body) > 0)
-  return new Set(above.map(({ hex }) => hex.slice(0, 16)))
+  const newer = all.filter(({ known }) => compareOrder(known.body, facts.known.body) > 0)
+  return new Set(newer.map(({ hex }) => hex.slice(0, 16)))
 }
 
 /**
- * Members by declared responsibility, those above the mean weight last in a tier, then by u; sorted
- * once per list, which the pool keeps while nothing changes.
+ * Sorts members by tier, then with above-average weights last, then by drawn position. Cached per
+ * member list, which the pool reuses while it is unchanged.
  */
 export function orderOf({ input, facts }: Scene, members: readonly Member[]): readonly Member[] {
   const { rollout } = facts
-  const byRollout = orders.get(members) ?? new Map<string, readonly Member[]>()
-  orders.set(members, byRollout)
-  const held = byRollout.get(rollout.hex)
-  if (held !== undefined) return held
+  const byRollout = cache.get(members) ?? new Map<string, readonly Member[]>()
+  cache.set(members, byRollout)
+  const cached = byRollout.get(rollout.hex)
+  if (cached !== undefined) return cached
   const { seed } = rollout.lottery
   const order = members
     .map((member) => ({
       member,
       u: placeOf(seed, member.key),
-      late: lateness(input.pool, rollout, member.key)
+      late: orderGroup(input.pool, rollout, member.key)
     }))
     .toSorted(
       (a, b) =>
@@ -50,10 +51,10 @@ export function orderOf({ input, facts }: Scene, members: readonly Member[]): re
   return order
 }
 
-function lateness(pool: PoolView, rollout: Rollout, key: Bytes): number {
+function orderGroup(pool: PoolView, rollout: Rollout, key: Bytes): number {
   const seat = pool.seatOf(key)
   const tier = seat === null ? 0 : lagIn(rollout, seat)
   return 2 * tier + (pool.isHeavy(key) ? 1 : 0)
 }
 
-const orders = new WeakMap<readonly Member[], Map<string, readonly Member[]>>()
+const cache = new WeakMap<readonly Member[], Map<string, readonly Member[]>>()

@@ -1,33 +1,34 @@
+/** Lists the reasons why a staged rollout cannot advance. */
 import { isNextStepSafe, judge, thresholds } from '../gate/judge.ts'
 import { isPassed, stopsOf } from '../plan/extras.ts'
 import type { Run } from '../decide/memory.ts'
 import { whyNobodyAlone } from './alone.ts'
 import { armsAt, bandAt, standstill, type Scene } from './scene.ts'
 
-/** Soft reasons keep a stage from widening; it goes on filling. */
-export function reasonsToWait(scene: Scene, run: Run): readonly string[] {
-  const { input, facts } = scene
+/** Soft reasons, which block the next stage while the current one keeps filling. */
+export function reasonsToWait(context: Scene, run: Run): readonly string[] {
+  const { input, facts } = context
   const { rollout } = facts
   const fold = input.pool.fold(facts.hex)
-  const band = bandAt(scene, run.stage)
-  const next = bandAt(scene, run.stage + 1)
-  const alone = whyNobodyAlone(scene, run)
-  if (alone !== null) return [alone]
+  const band = bandAt(context, run.stage)
+  const next = bandAt(context, run.stage + 1)
+  const soloReason = whyNobodyAlone(context, run)
+  if (soloReason !== null) return [soloReason]
   if (run.bakeMs === null && band !== undefined) {
     const { treated = 0, controls = 0 } = fold.stages[run.stage] ?? {}
     return [`${treated} of ${band.qT} treated nodes and ${controls} of ${band.qC} controls report`]
   }
   const reasons: string[] = []
-  const isFree = isOpenHoldOver(scene, run)
+  const isHoldExpired = isOpenHoldOver(context, run)
   const done = fold.stages[run.stage]?.treatedDone ?? 0
-  // nine of ten of those who had enrolled when the bake began
+  // Require 90 % of the nodes that were enrolled when the bake began.
   const need = Math.ceil((run.enrolledAtBake * 9) / 10)
-  if (done < need && !isFree)
+  if (done < need && !isHoldExpired)
     reasons.push(`${done} of ${need} reports at the last checkpoint of the bake`)
-  const stepPpm = widthBehind(scene, run)
-  // the nodes of a broken release have nothing better to stay on
-  const isAsked = band?.who !== 1 && !isFree
-  if (isAsked && !isNextStepSafe(fold, rollout, { stepPpm, nowMs: input.nowMs })) {
+  const stepPpm = nextStepPpm(context, run)
+  // Skip the safety test for nodes on a broken release: staying is no safer.
+  const needsSafetyTest = band?.who !== 1 && !isHoldExpired
+  if (needsSafetyTest && !isNextStepSafe(fold, rollout, { stepPpm, nowMs: input.nowMs })) {
     reasons.push('too few reports to be sure of the next step')
   }
   if (next?.approve === 1 && facts.widenTo < next.stage) {
@@ -40,43 +41,43 @@ export function reasonsToWait(scene: Scene, run: Run): readonly string[] {
   return reasons
 }
 
-/** Who would be exposed by the next stage, or after the last one, in ppm of the fleet. */
-function widthBehind(scene: Scene, { stage }: Run): number {
-  const next = bandAt(scene, stage + 1)
-  if (next !== undefined) return Math.round(armsAt(scene, next).treatedPpm)
-  const band = bandAt(scene, stage)
-  return band === undefined ? 0 : Math.round(armsAt(scene, band).controlsPpm)
+/** The share of the fleet exposed by the next stage, or by completing the last one, in ppm. */
+function nextStepPpm(context: Scene, { stage }: Run): number {
+  const next = bandAt(context, stage + 1)
+  if (next !== undefined) return Math.round(armsAt(context, next).treatedPpm)
+  const band = bandAt(context, stage)
+  return band === undefined ? 0 : Math.round(armsAt(context, band).controlsPpm)
 }
 
 /** Hard reasons: time, trust, clock, pause, and the evidence. */
-export function reasonsToHold(scene: Scene, run: Run): readonly string[] {
-  const still = standstill(scene)
-  return [...(still === null ? [] : [still]), ...evidenceToHold(scene, run)]
+export function reasonsToHold(context: Scene, run: Run): readonly string[] {
+  const suspension = standstill(context)
+  return [...(suspension === null ? [] : [suspension]), ...evidenceToHold(context, run)]
 }
 
-/** What the reports hold for: a fall behind the controls, or the ceiling. */
-export function evidenceToHold(scene: Scene, run: Run): readonly string[] {
-  if (isOpenHoldOver(scene, run)) return []
+/** Reasons from reports: worse than the controls, above the ceiling, or above a fixed threshold. */
+export function evidenceToHold(context: Scene, run: Run): readonly string[] {
+  if (isOpenHoldOver(context, run)) return []
   const reasons: string[] = []
   if (run.held) reasons.push('treated nodes fail more often than controls')
-  const { ceilingLg } = judge(scene.input.pool.fold(scene.facts.hex), scene.facts.rollout)
-  if (ceilingLg >= thresholds(scene.facts.rollout).ceiling) {
+  const { ceilingLg } = judge(context.input.pool.fold(context.facts.hex), context.facts.rollout)
+  if (ceilingLg >= thresholds(context.facts.rollout).ceiling) {
     reasons.push('more treated nodes fail than the ceiling allows, whatever controls say')
   }
-  return [...reasons, ...passedStops(scene)]
+  return [...reasons, ...exceededStops(context)]
 }
 
 /**
- * In open membership a thousand keys cost nothing: whatever they say, it holds a release for
- * `openHold` in all, and after that each node goes by what it sees itself (S61).
+ * With open membership anyone can create keys, so evidence holds a release for at most `openHold`
+ * in total. After that each node relies on its local checks (S61).
  */
 export function isOpenHoldOver({ input, facts, alarm }: Scene, { openHeldMs }: Run): boolean {
   if (!input.pool.isOpen || openHeldMs === undefined) return false
   return alarm.reached(openHeldMs + facts.rollout.policy.gate.openHoldMs)
 }
 
-/** Fixed thresholds of the policy: the same for everybody, and a hold at most. */
-function passedStops({ input, facts }: Scene): readonly string[] {
+/** Describes the policy's fixed thresholds that are exceeded. */
+function exceededStops({ input, facts }: Scene): readonly string[] {
   const stops = stopsOf(facts.rollout.policy) ?? []
   if (stops.length === 0) return []
   const fold = input.pool.fold(facts.hex)

@@ -1,3 +1,4 @@
+/** The context in which a rollout is evaluated, and the queries shared by all plan types. */
 import { equal, toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { armsOf, noTiers, stageOf, whoOf, type Band } from '../../crowd/bands.ts'
@@ -23,7 +24,7 @@ export class Alarm {
     this.#nowMs = nowMs
   }
 
-  /** Notes a future moment and says whether it has come. */
+  /** Whether `atMs` has passed. If not, it is recorded as a time to wake up. */
   reached(atMs: number): boolean {
     if (atMs <= this.#nowMs) return true
     this.#untilMs = Math.min(this.#untilMs, atMs)
@@ -35,14 +36,14 @@ export class Alarm {
   }
 }
 
-/** One rollout in front of one node at one moment. */
+/** One rollout as seen by one node at one point in time. */
 export interface Scene {
   readonly input: DecideInput
   readonly facts: ReleaseFacts
   readonly alarm: Alarm
 }
 
-/** A run that has just been seen. Everything waits until two rounds have been walked. */
+/** The initial run. It waits until two anti-entropy rounds have finished. */
 export function newRun(resume: number, nowMs: number): Run {
   return {
     resume,
@@ -79,18 +80,18 @@ export function checkpointMs({ facts }: Scene, c: number): number {
   return facts.rollout.policy.gate.checkpointsMs[c] ?? Infinity
 }
 
-/** A draw can leave a stage of so many nodes empty: once in 150 fleets, and more often below. */
+/** A stage of this expected size is empty in one of 150 fleets, and smaller ones more often. */
 export const tinyNodes = 5
 
-/** Nothing to walk with: a fleet of one watches itself. */
-export function isSettled(scene: Scene, sinceMs: number): boolean {
-  const { input, facts } = scene
+/** Whether evidence was synced with peers since `sinceMs`. Always true for a fleet of one. */
+export function isSettled(context: Scene, sinceMs: number): boolean {
+  const { input, facts } = context
   if (facts.rollout.policy.plan.nodes <= 1) return true
-  return input.network.settledSince(sinceMs) || lookAgain(scene)
+  return input.network.settledSince(sinceMs) || scheduleRecheck(context)
 }
 
-/** What the wire knows comes without an event of its own: look again within a settle. */
-function lookAgain({ input, facts, alarm }: Scene): false {
+/** Sync progress raises no event, so poll again within the settle period. */
+function scheduleRecheck({ input, facts, alarm }: Scene): false {
   alarm.reached(input.nowMs + Math.max(1, Math.floor(facts.rollout.policy.gate.settleMs / 4)))
   return false
 }
@@ -101,21 +102,21 @@ export function armsAt({ input, facts }: Scene, band: Band): ReturnType<typeof a
   return armsOf(bands, band, policy.how.order === 'random' ? noTiers : input.pool.tiers())
 }
 
-/** Own evidence is near-complete: as peers list it, and as the closed stages should be filled. */
-export function isCovered(scene: Scene, run: Run): boolean {
-  const { input, facts } = scene
+/** Whether local evidence is nearly complete, by peers' listings and by expected stage sizes. */
+export function isCovered(context: Scene, run: Run): boolean {
+  const { input, facts } = context
   const { rollout } = facts
   const need = rollout.policy.gate.coveragePpm
   if (rollout.policy.plan.nodes <= 1) return true
-  if (input.network.coverage(rollout.id, rollout.resume) < need) return lookAgain(scene)
+  if (input.network.coverage(rollout.id, rollout.resume) < need) return scheduleRecheck(context)
   if (rollout.bands.small) return true
   const fold = input.pool.fold(facts.hex)
   const nodes = Math.min(rollout.bands.nodes, input.pool.census(input.nowMs).nodes || Infinity)
   return rollout.bands.list.every((band) => {
-    // half of a partition sees half of the reports of stages that are over (S63)
+    // A partitioned node sees only part of the reports of finished stages (S63).
     if (band.stage >= run.stage) return true
     const have = fold.stages[band.stage]
-    const { treatedPpm, controlsPpm } = armsAt(scene, band)
+    const { treatedPpm, controlsPpm } = armsAt(context, band)
     if (have === undefined) return nodes * treatedPpm <= tinyNodes * PPM
     const expected = Math.min(band.kT, (nodes * treatedPpm) / PPM)
     return (
@@ -127,60 +128,57 @@ export function isCovered(scene: Scene, run: Run): boolean {
 }
 
 function isFilled(have: number, needPpm: number, of: number): boolean {
-  // the size of an arm is a draw: two standard deviations are granted
+  // Arm sizes are random, so allow two standard deviations.
   const expected = Math.max(0, of - 2 * Math.sqrt(of))
   return have * PPM >= Math.floor(expected) * needPpm
 }
 
-/** What this node sees in one moment, as far as it may stand against a release. */
 export function momentOf({ believed, pool, nowMs, network, self }: DecideInput): Moment {
   const { clockSkewMs } = network
   return { believed, pool, nowMs, clockSkewMs, platform: self.platform, attest: self.attest ?? 0 }
 }
 
-/** Why a rollout stands still. */
 export interface Still {
   readonly text: string
-  /** A brake or a pause; the rest is time, news and what the policy waits for. */
+  /** True for a brake or pause. */
   readonly byPeople: boolean
 }
 
-/** Reasons that stop even what a stage has begun: brake, pause, trust, freshness, clock. */
+/** Why the rollout is suspended, even mid-stage (brake, pause, trust, approvals, time), or null. */
 export function stillOf({ input, facts, alarm }: Scene): Still | null {
   if (facts.paused) return { text: 'paused by the signers', byPeople: true }
-  const moment = momentOf(input)
-  const brake = brakeNow(moment, facts)
+  const checkInput = momentOf(input)
+  const brake = brakeNow(checkInput, facts)
   if (!brake.ok) {
     const { untilMs } = input.pool.brakes(facts.hex, input.nowMs)
     if (untilMs !== null) alarm.reached(untilMs)
     return { text: brake.text, byPeople: true }
   }
-  const text = notYet({ input, facts, alarm }, moment)
+  const text = unmetPrecondition({ input, facts, alarm }, checkInput)
   return text === null ? null : { text, byPeople: false }
 }
 
-/** The sentence of `stillOf`. */
-export function standstill(scene: Scene): string | null {
-  return stillOf(scene)?.text ?? null
+export function standstill(context: Scene): string | null {
+  return stillOf(context)?.text ?? null
 }
 
-/** What operators and an outside key say; asked again when it may have changed by itself. */
-function firstAssent(input: DecideInput, { hex, known }: ReleaseFacts, alarm: Alarm) {
+/** The text of the first missing approval, or null. Schedules a wakeup for when it may change. */
+function missingApproval(input: DecideInput, { hex, known }: ReleaseFacts, alarm: Alarm) {
   const { policy } = known.body
-  const turns = [votesTurnMs(input, hex, policy), endorsedTurnMs(input, hex)]
-  for (const atMs of turns) if (atMs !== null) alarm.reached(atMs)
-  const answers = [votesNow(input, hex, policy), endorsedNow(input, hex, policy)]
-  return answers.find(({ ok }) => !ok)?.text ?? null
+  const changeTimes = [votesTurnMs(input, hex, policy), endorsedTurnMs(input, hex)]
+  for (const atMs of changeTimes) if (atMs !== null) alarm.reached(atMs)
+  const results = [votesNow(input, hex, policy), endorsedNow(input, hex, policy)]
+  return results.find(({ ok }) => !ok)?.text ?? null
 }
 
-function notYet({ input, facts, alarm }: Scene, moment: Moment): string | null {
+function unmetPrecondition({ input, facts, alarm }: Scene, checkInput: Moment): string | null {
   if (facts.invalid !== null) return facts.invalid
-  const trust = trustNow(moment, false)
+  const trust = trustNow(checkInput, false)
   if (!trust.ok) return trust.text
-  const attested = attestedNow(moment, facts)
+  const attested = attestedNow(checkInput, facts)
   if (!attested.ok) return attested.text
-  const assented = firstAssent(input, facts, alarm)
-  if (assented !== null) return assented
+  const approval = missingApproval(input, facts, alarm)
+  if (approval !== null) return approval
   const { time } = facts.rollout.policy
   if (time.startAtMs > 0 && !alarm.reached(time.startAtMs)) {
     return `it starts in ${forText(time.startAtMs - input.nowMs)}`
@@ -189,7 +187,7 @@ function notYet({ input, facts, alarm }: Scene, moment: Moment): string | null {
   return isOver ? 'the time of the rollout is over' : null
 }
 
-/** Where a node stands in the order of a release. */
+/** A node's position in the rollout order of a release. */
 export interface Standing {
   readonly u: U64
   readonly seat: PoolSeat | null
@@ -197,47 +195,47 @@ export interface Standing {
   readonly stage: number | null
 }
 
-/** Own place: from the hash, the tier its certificate declares, and the version it runs. */
-export function standingOf(scene: Scene): Standing {
-  const { input, facts } = scene
+/** Derives this node's position from its key hash, its tier and its running version. */
+export function standingOf(context: Scene): Standing {
+  const { input, facts } = context
   const { nodeKey } = input.self
   const u = placeOf(facts.rollout.lottery.seed, nodeKey)
   const seat = input.pool.seatOf(nodeKey)
-  const stratum = stratumOf(scene)
+  const stratum = stratumOf(context)
   const random = facts.rollout.policy.how.order === 'random'
-  // a tier that readers cannot see only makes the node later, and then it is not counted
+  // A local tier above the certified one only delays the node, whose reports then do not count.
   const lag = random ? 0 : Math.max(seat?.lag ?? 0, input.self.tier)
   const stage = stageOf(facts.rollout.bands, { u, who: whoOf(stratum), lag })
   return { u, seat, stratum, stage }
 }
 
 /**
- * The stage for which the weight of this node makes it wait beyond its place (docs/gate.md §3): 0
- * if it does not, Infinity for the end of the rollout. Nodes of a broken release wait for nothing.
+ * The stage this node must wait for because of its weight: 0 for none, Infinity for the end of the
+ * rollout. Nodes on a broken release never wait.
  */
-export function stageByWeight(scene: Scene): number {
-  const { input, facts } = scene
+export function stageByWeight(context: Scene): number {
+  const { input, facts } = context
   if (facts.rollout.bands.small) return 0
   const held = input.pool.heldByWeight(facts.hex)
   if (held.size === 0) return 0
   const stage = held.get(toHex(input.self.nodeKey)) ?? 0
-  return stage === 0 || whoOf(stratumOf(scene)) === 1 ? 0 : stage
+  return stage === 0 || whoOf(stratumOf(context)) === 1 ? 0 : stage
 }
 
-/** Version before in the low nibble, platform and label in the high one: what is compared. */
-function stratumOf(scene: Scene): number {
-  const { platforms, strata } = scene.facts.rollout
-  const at = platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(scene.input.self.platform))
-  const label = strata.length === 0 ? 0 : 1 + firstFit(strata, labelsOf(scene.input))
-  return versionBefore(scene) + 16 * Math.min(15, at * (strata.length + 1) + label)
+/** The comparison group: previous version in the low nibble, platform and label in the high one. */
+function stratumOf(context: Scene): number {
+  const { platforms, strata } = context.facts.rollout
+  const platformIndex = platforms.length < 2 ? 0 : Math.max(0, platforms.indexOf(context.input.self.platform))
+  const label = strata.length === 0 ? 0 : 1 + firstFit(strata, labelsOf(context.input))
+  return versionBefore(context) + 16 * Math.min(15, platformIndex * (strata.length + 1) + label)
 }
 
-/** Labels of this node: its operator's, over them those of the invite, and the platform. */
+/** This node's labels. The invite overrides the operator, and `platform` overrides both. */
 export function labelsOf({ self, pool }: DecideInput): Labels {
   return { ...self.labels, ...pool.seatOf(self.nodeKey)?.labels, platform: self.platform }
 }
 
-/** 1 the last completed release, 2 what this one fixes, 3 what it supersedes. */
+/** Classifies the running release: 1 last completed, 2 fixed by this one, 3 superseded, else 0. */
 function versionBefore({ input, facts }: Scene): number {
   const { running } = input.node
   if (running === null) return 0
@@ -251,24 +249,26 @@ function versionBefore({ input, facts }: Scene): number {
   return last !== undefined && equal(running, last.id) ? 1 : 0
 }
 
-/** Controls of an entry and treated of an entry that begins one `who`. */
+/** The band of a stage, numbered from 1. */
 export function bandAt({ facts }: Scene, stage: number): Band | undefined {
   return facts.rollout.bands.list[stage - 1]
 }
 
-/** s*: the largest stage with at least a quarter of its quota enrolled; small: always 1. */
+/** The highest stage with at least a quarter of its quota enrolled. Always 1 in a small plan. */
 export function haltStageOf({ input, facts }: Scene): number {
   if (facts.rollout.bands.small) return 1
   const { stages } = input.pool.fold(facts.hex)
-  let most = 1
+  let highest = 1
   for (const band of facts.rollout.bands.list) {
     const need = Math.max(1, Math.floor(band.qT / 4))
-    if ((stages[band.stage]?.treated ?? 0) >= need) most = band.stage
+    if ((stages[band.stage]?.treated ?? 0) >= need) highest = band.stage
   }
-  return most
+  return highest
 }
 
-/** A halt takes back only while few are exposed; beyond that only a quorum does (S64, S102). */
+/**
+ * A halt rolls back only while few nodes are exposed. Beyond that it takes an abort (S64, S102).
+ */
 export function undoes({ input, facts }: Scene, haltStage: number): boolean {
   const { policy, bands } = facts.rollout
   if (policy.halt.onHalt !== 'undo') return false

@@ -1,3 +1,4 @@
+/** The shadow phase: a few nodes of stage 1 test the release before any node cuts over (S115). */
 import { toHex } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import type { Shadows } from '../../crowd/panel/shadows.ts'
@@ -7,64 +8,62 @@ import type { Run } from '../decide/memory.ts'
 import { overlay } from './overlay.ts'
 import { bandAt, standingOf, standstill, type Scene, type Standing } from './scene.ts'
 
-/** Where so many operators run nodes, two failures must be of two of them. */
+/** With at least this many operators, failures must come from two different ones. */
 const operatorsMin = 5
 
-/** What the first able nodes must have found before anybody cuts over, and what they did. */
 type ShadowState = 'open' | 'failed' | 'passed' | 'unchecked'
 
 /**
- * Shadow first (S115): the first able nodes of stage 1 try the release beside what they run, and
- * nobody cuts over before they have said how it went. Two failures are enough for a halt. Where
- * nobody could look it is `unchecked`, which is no pass: then one node goes alone.
+ * The combined result of the shadows. By default two failures halt the rollout. If none passes in
+ * time the result is `unchecked`, and a solo canary goes first.
  */
-function shadowState(scene: Scene, run: Run): ShadowState {
-  const { input, facts, alarm } = scene
+function shadowState(context: Scene, run: Run): ShadowState {
+  const { input, facts, alarm } = context
   const { others } = facts.rollout.policy
-  const seen = input.pool.shadows(facts.hex)
-  if (isFailed(scene, seen)) return 'failed'
-  const looked = seen.ok + seen.failed
-  if (seen.ok > 0 && looked >= wanted(scene)) return 'passed'
+  const results = input.pool.shadows(facts.hex)
+  if (isFailed(context, results)) return 'failed'
+  const finished = results.ok + results.failed
+  if (results.ok > 0 && finished >= requiredShadows(context)) return 'passed'
   if (!alarm.reached(run.startMs + others.waitMs)) return 'open'
-  return seen.ok > 0 ? 'passed' : 'unchecked'
+  return results.ok > 0 ? 'passed' : 'unchecked'
 }
 
-/** Enough of the first shadows failed, as everybody sees it. */
-export function hasFailedShadows(scene: Scene): boolean {
-  return isFailed(scene, scene.input.pool.shadows(scene.facts.hex))
+/** Whether enough shadows failed to halt the rollout. */
+export function hasFailedShadows(context: Scene): boolean {
+  return isFailed(context, context.input.pool.shadows(context.facts.hex))
 }
 
-/** What comes after the shadows; the same run while they are under way. */
+/** Moves to the next phase, or stays while shadows are still running. */
 export function leaveShadow(
-  scene: Scene,
-  held: Run,
+  context: Scene,
+  previous: Run,
   fill: (run: Run, stage: number, nowMs: number) => Run
 ): Run {
-  const { input, facts, alarm } = scene
+  const { input, facts, alarm } = context
   const { nowMs } = input
-  const run = overlay(scene, held)
-  if (standstill(scene) !== null) return run
+  const run = overlay(context, previous)
+  if (standstill(context) !== null) return run
   const { others, gate } = facts.rollout.policy
-  const state = shadowState(scene, run)
+  const state = shadowState(context, run)
   if (state === 'failed') {
-    // open membership: evidence holds for a time, it never halts (S61)
+    // With open membership, evidence only holds for a limited time and never halts (S61).
     if (!input.pool.isOpen) return { ...run, phase: 'pending-halt', crossedMs: nowMs }
     if (!alarm.reached(run.startMs + gate.openHoldMs)) return run
     return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
   }
   if (state === 'passed') return fill(run, 1, nowMs)
-  // who comes late finds that others have begun
+  // A late node may find that others have already started stage 1.
   const isBegun = input.pool.fold(facts.hex).n > 0
   if (!isBegun && (state === 'open' || others.shadow === 'require')) return run
   return { ...fill(run, 1, nowMs), solo: true, unchecked: true }
 }
 
 /**
- * Whether this node is to try the release in a shadow now. The bound on the places doubles with
- * each `settle`, so that nodes that are off or unable keep nobody waiting.
+ * Whether this node should run a shadow now. The range of eligible positions doubles every
+ * `settle`, so that offline or incapable nodes do not block the rollout.
  */
-export function isMyShadow(scene: Scene, run: Run, { u, seat, stage }: Standing): boolean {
-  const { input, facts, alarm } = scene
+export function isMyShadow(context: Scene, run: Run, { u, seat, stage }: Standing): boolean {
+  const { input, facts, alarm } = context
   const { rollout, hex } = facts
   if (run.phase !== 'shadow' || run.stood || stage !== 1 || run.toldShadow === true) return false
   if (!input.self.member || seat === null || seat.issuedMs >= rollout.reportersBeforeMs)
@@ -75,7 +74,7 @@ export function isMyShadow(scene: Scene, run: Run, { u, seat, stage }: Standing)
   return input.pool.lacksShadow(hex, u)
 }
 
-/** How many `settle` after the start of the shadows a place is reached. */
+/** The number of settle periods until position `u` becomes eligible. */
 export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>, u: bigint) {
   let bound = (BigInt(policy.others.first) << 64n) / BigInt(bands.nodes)
   let ticks = 0
@@ -83,19 +82,19 @@ export function shadowTicks({ bands, policy }: Pick<Rollout, 'bands' | 'policy'>
   return ticks
 }
 
-/** What this node found in its shadow, said once per resume. */
+/** Reports this node's shadow result, once per resume. */
 export function sayShadow(
-  scene: Scene,
+  context: Scene,
   run: Run
 ): { readonly run: Run; readonly say: readonly EvidenceDraft[] } {
-  const { input, facts } = scene
+  const { input, facts } = context
   const found = input.node.shadowed ?? null
   const { id, resume } = facts.rollout
   const isOwn = found !== null && toHex(found.release) === facts.hex && found.resume === run.resume
   if (!isOwn || run.toldShadow === true) return { run, say: [] }
-  const told = { ...run, toldShadow: true }
-  const { u, stratum } = standingOf(scene)
-  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: told, say: [] }
+  const updated = { ...run, toldShadow: true }
+  const { u, stratum } = standingOf(context)
+  if (!input.self.member || !input.pool.lacksShadow(facts.hex, u)) return { run: updated, say: [] }
   const { result, cause } = found
   const outcome = {
     arm: 'treated',
@@ -108,33 +107,33 @@ export function sayShadow(
   } as const
   const body = { tag: 'outcome', outcome } as const
   const subject = id.slice(0, 16)
-  return { run: told, say: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
+  return { run: updated, say: [{ subject, stage: 0, interval: resume, seq: 1, ttlS: 0, body }] }
 }
 
-/** For people: what the shadows found, or that nobody could look. */
+/** Describes the shadow results for `why`. */
 export function shadowText({ input, facts }: Scene, run: Run): string {
   const { ok, failed, unable, causes } = input.pool.shadows(facts.hex)
-  const why = causes.length === 0 ? '' : ` (${causes.join(', ')})`
-  const seen = `${ok} passed, ${failed} failed${why}, ${unable} could not look`
+  const causeList = causes.length === 0 ? '' : ` (${causes.join(', ')})`
+  const results = `${ok} passed, ${failed} failed${causeList}, ${unable} could not look`
   if (facts.rollout.policy.others.shadow === 'off') return 'no shadows asked for'
-  if (run.phase === 'shadow') return `first shadows: ${seen}`
-  if (run.unchecked !== true) return ok > 0 ? `shadows: ${seen}` : 'shadows are over'
-  return `unchecked, which is no pass: ${seen}${run.solo ? '; one node goes first, alone' : ''}`
+  if (run.phase === 'shadow') return `first shadows: ${results}`
+  if (run.unchecked !== true) return ok > 0 ? `shadows: ${results}` : 'shadows are over'
+  return `unchecked, which is no pass: ${results}${run.solo ? '; one node goes first, alone' : ''}`
 }
 
-function isFailed(scene: Scene, seen: Shadows): boolean {
-  const { input, facts } = scene
-  if (seen.failed < facts.rollout.policy.others.failures) return false
-  if (seen.operators >= 2) return true
-  const known = new Set(
+function isFailed(context: Scene, results: Shadows): boolean {
+  const { input, facts } = context
+  if (results.failed < facts.rollout.policy.others.failures) return false
+  if (results.operators >= 2) return true
+  const operators = new Set(
     input.pool.members(input.nowMs).map(({ key }) => input.pool.seatOf(key)?.operator)
   )
-  return known.size < operatorsMin
+  return operators.size < operatorsMin
 }
 
-/** As many as the policy asks for, but no more than the first stage is likely to have. */
-function wanted(scene: Scene): number {
-  const { bands, policy } = scene.facts.rollout
-  const expected = Math.round((bands.nodes * (bandAt(scene, 1)?.widthPpm ?? PPM)) / PPM)
+/** The number of shadows the policy requires, capped at the expected size of stage 1. */
+function requiredShadows(context: Scene): number {
+  const { bands, policy } = context.facts.rollout
+  const expected = Math.round((bands.nodes * (bandAt(context, 1)?.widthPpm ?? PPM)) / PPM)
   return Math.max(1, Math.min(policy.others.first, expected))
 }

@@ -1,3 +1,4 @@
+/** The state machine of plan `small`, in which nodes upgrade in rank order without controls. */
 import { unreachable } from '../../base/assert.ts'
 import { toHex } from '../../base/bytes.ts'
 import { jitterDraw } from '../../crowd/draws.ts'
@@ -10,30 +11,30 @@ import { isOutside, newerThan, orderOf } from './rank.ts'
 import { checkpointMs, isCovered, isSettled, standstill, type Scene } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
-/** What plan *small* looks like from here, recomputed at each step. */
+/** The progress of a small plan, recomputed at each step. */
 export interface SmallView {
   /** Members without an enrolment, next first. */
   readonly waiting: readonly Member[]
   readonly good: number
   readonly inFlight: number
-  /** Failed tries of the whole rollout. */
+  /** Failed attempts across the whole rollout. */
   readonly tries: number
-  /** Silent past their deadline; the first is skipped, the second holds. */
+  /** Nodes that missed their report deadline. One is skipped; two hold the rollout. */
   readonly silent: number
   readonly retrying: boolean
-  /** How many of the waiting may go now. */
+  /** How many waiting nodes may start now. */
   readonly free: number
   readonly members: number
 }
 
-/** Members by their place, each with its reports (docs/gate.md §9). */
-export function lookSmall(scene: Scene, run: Run): SmallView {
-  const { input, facts } = scene
+/** Computes the progress from the members and their reports. */
+export function lookSmall(context: Scene, run: Run): SmallView {
+  const { input, facts } = context
   const { rollout } = facts
   const prefix = facts.hex.slice(0, 16)
-  const reporters = new Map(input.pool.reporters(facts.hex).map((one) => [one.hex, one]))
-  const order = orderOf(scene, input.pool.members(input.nowMs))
-  const newer = newerThan(scene)
+  const reporters = new Map(input.pool.reporters(facts.hex).map((reporter) => [reporter.hex, reporter]))
+  const order = orderOf(context, input.pool.members(input.nowMs))
+  const newer = newerThan(context)
   const waiting = order.filter(
     (member) =>
       !reporters.has(member.hex) &&
@@ -55,7 +56,7 @@ export function lookSmall(scene: Scene, run: Run): SmallView {
       good++
       continue
     }
-    if (scene.alarm.reached(deadlineMs(scene, run, reporter))) {
+    if (context.alarm.reached(deadlineMs(context, run, reporter))) {
       silent++
       continue
     }
@@ -72,21 +73,21 @@ export function lookSmall(scene: Scene, run: Run): SmallView {
   return { waiting: ordered, good, inFlight, tries, silent, retrying, free, members }
 }
 
-/** One look at a rollout by rank: a pure step, repeated until nothing moves. */
-export function stepSmall(scene: Scene, run: Run): Run {
+/** One pure transition. The caller repeats it until the run stops changing. */
+export function stepSmall(context: Scene, run: Run): Run {
   switch (run.phase) {
     case 'waiting':
-      return leaveWaiting(scene, run)
+      return leaveWaiting(context, run)
     case 'filling':
     case 'hold':
-      return look(scene, overlay(scene, run))
+      return stepActive(context, overlay(context, run))
     case 'pending-halt':
-      return confirm(scene, run)
+      return confirmHalt(context, run)
     case 'stalled':
-      if (scene.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
-      if (run.crossedMs === null && mustHalt(scene, lookSmall(scene, run)))
-        return halting(scene, run)
-      return isOwnTime(scene, run) ? goAlone(scene, run) : run
+      if (context.facts.widenTo > 0) return { ...run, phase: 'filling', doubled: true }
+      if (run.crossedMs === null && mustHalt(context, lookSmall(context, run)))
+        return beginHalt(context, run)
+      return isOpenWaitOver(context, run) ? proceedIndependently(context, run) : run
     case 'shadow':
     case 'baking':
     case 'halted':
@@ -98,82 +99,81 @@ export function stepSmall(scene: Scene, run: Run): Run {
   }
 }
 
-/** Why nobody goes although there is width. */
-export function smallReasons(scene: Scene, view: SmallView): readonly string[] {
-  const still = standstill(scene)
-  const reasons = still === null ? [] : [still]
-  if (view.silent > 1) reasons.push(`${view.silent} nodes switched and did not report in time`)
-  if (view.retrying) reasons.push('a failed node waits for its one retry')
+/** The reasons why no node may start even though there is capacity. */
+export function smallReasons(context: Scene, progress: SmallView): readonly string[] {
+  const suspension = standstill(context)
+  const reasons = suspension === null ? [] : [suspension]
+  if (progress.silent > 1) reasons.push(`${progress.silent} nodes switched and did not report in time`)
+  if (progress.retrying) reasons.push('a failed node waits for its one retry')
   return reasons
 }
 
-/** Whether this node may switch now: next twice, with two rounds of anti-entropy between. */
-export function isMyTurn(scene: Scene, run: Run): boolean {
-  const { input, facts, alarm } = scene
-  if (run.phase !== 'filling' || run.nextMs === null || standstill(scene) !== null) return false
-  // a lapsed brake bakes again from zero: here a step bakes until its report at checkpoint 1
+/** Whether this node may upgrade: it must still be next after two anti-entropy rounds. */
+export function isMyTurn(context: Scene, run: Run): boolean {
+  const { input, facts, alarm } = context
+  if (run.phase !== 'filling' || run.nextMs === null || standstill(context) !== null) return false
+  // After a brake ends, wait a full bake, which in a small plan lasts until checkpoint 1.
   const lapsedMs = run.lapsedMs ?? null
-  if (lapsedMs !== null && !alarm.reached(lapsedMs + checkpointMs(scene, 1))) return false
+  if (lapsedMs !== null && !alarm.reached(lapsedMs + checkpointMs(context, 1))) return false
   const { settleMs } = facts.rollout.policy.gate
-  return alarm.reached(run.nextMs + settleMs) && isSettled(scene, run.nextMs) && input.self.member
+  return alarm.reached(run.nextMs + settleMs) && isSettled(context, run.nextMs) && input.self.member
 }
 
-function leaveWaiting(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
+function leaveWaiting(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
   const { policy } = facts.rollout
-  if (standstill(scene) !== null || !isSettled(scene, run.seenMs)) return run
+  if (standstill(context) !== null || !isSettled(context, run.seenMs)) return run
   if (policy.time.startAtMs > 0 && !alarm.reached(policy.time.startAtMs)) return run
   return { ...run, phase: 'filling', stage: 1, startMs: input.nowMs }
 }
 
-function look(scene: Scene, run: Run): Run {
-  const { input, alarm } = scene
+function stepActive(context: Scene, run: Run): Run {
+  const { input, alarm } = context
   const { nowMs } = input
-  const view = lookSmall(scene, run)
-  if (mustHalt(scene, view)) return halting(scene, run)
-  if (isCompleted(scene, view)) return { ...run, phase: 'completed' }
-  if (!run.stood && isOwnTime(scene, run)) return goAlone(scene, run)
-  const isSilent = view.silent > (run.doubled ? view.members : 1)
-  if (run.stood || isSilent || view.tries >= 2) {
-    // time that stands still is no time of a hold
+  const progress = lookSmall(context, run)
+  if (mustHalt(context, progress)) return beginHalt(context, run)
+  if (isCompleted(context, progress)) return { ...run, phase: 'completed' }
+  if (!run.stood && isOpenWaitOver(context, run)) return proceedIndependently(context, run)
+  const isSilent = progress.silent > (run.doubled ? progress.members : 1)
+  if (run.stood || isSilent || progress.tries >= 2) {
+    // Suspended time does not count towards the hold.
     const since = run.stood ? null : (run.heldSinceMs ?? nowMs)
     const held: Run =
       run.phase === 'hold' && run.heldSinceMs === since && run.nextMs === null
         ? run
         : { ...run, phase: 'hold', heldSinceMs: since, nextMs: null }
-    if (since === null || view.silent < 2) return held
-    if (!alarm.reached(since + 4 * checkpointMs(scene, 1))) return held
-    // without a failure it goes on, one at a time and with more patience; with one it asks
-    return view.tries === 0
+    if (since === null || progress.silent < 2) return held
+    if (!alarm.reached(since + 4 * checkpointMs(context, 1))) return held
+    // Without failures, continue one node at a time with doubled deadlines. Otherwise stall.
+    return progress.tries === 0
       ? { ...held, phase: 'filling', doubled: true, heldSinceMs: null }
       : { ...held, phase: 'stalled' }
   }
   const open: Run = run.phase === 'hold' ? { ...run, phase: 'filling', heldSinceMs: null } : run
-  if (view.waiting.length === 0 && view.inFlight === 0 && view.tries > 0 && hasFailed(scene)) {
+  if (progress.waiting.length === 0 && progress.inFlight === 0 && progress.tries > 0 && hasFailed(context)) {
     return { ...open, phase: 'stalled', nextMs: null }
   }
-  return queueUp(scene, open, view)
+  return queueUp(context, open, progress)
 }
 
-/** Two failed tries, by whomever: no number of good nodes outvotes them. */
+/** Two failed attempts on any nodes halt the rollout, however many nodes succeeded. */
 function mustHalt({ input }: Scene, { tries }: SmallView): boolean {
   return tries >= 2 && !input.pool.isOpen
 }
 
 /**
- * Also from `stalled`, once: nodes that run the release may fail after people were asked, and only
- * a halt takes it back from the others.
+ * Also entered once from `stalled`: upgraded nodes may fail after the stall, and only a halt rolls
+ * back the others.
  */
-function halting({ input }: Scene, run: Run): Run {
+function beginHalt({ input }: Scene, run: Run): Run {
   return { ...run, phase: 'pending-halt', crossedMs: input.nowMs, nextMs: null }
 }
 
 /**
- * In open membership keys cost nothing: whatever thousands of them say, or leave unsaid, it keeps a
- * node from its turn for `openHold` in all. Then it goes at the time of its own place, by what it
- * sees itself (S61).
+ * With open membership anyone can create keys, so reports or silence delay a node for at most
+ * `openHold` in total. It then upgrades after its own drawn delay, using local checks (S61).
  */
-function isOwnTime({ input, facts, alarm }: Scene, { startMs, stage }: Run): boolean {
+function isOpenWaitOver({ input, facts, alarm }: Scene, { startMs, stage }: Run): boolean {
   if (!input.pool.isOpen || stage === 0) return false
   const { lottery, policy } = facts.rollout
   const turnMs = (policy.gate.checkpointsMs[1] ?? 0) * policy.plan.members
@@ -182,59 +182,59 @@ function isOwnTime({ input, facts, alarm }: Scene, { startMs, stage }: Run): boo
   return alarm.reached(startMs + policy.gate.openHoldMs + drawnMs)
 }
 
-function goAlone({ input }: Scene, run: Run): Run {
+function proceedIndependently({ input }: Scene, run: Run): Run {
   if (run.phase === 'filling' && run.nextMs !== null) return run
   return { ...run, phase: 'filling', heldSinceMs: null, nextMs: run.nextMs ?? input.nowMs }
 }
 
-/** All live members good, the last one at checkpoint 2. */
-function isCompleted(scene: Scene, view: SmallView): boolean {
-  const { input, facts, alarm } = scene
-  if (view.good === 0 || view.inFlight > 0 || view.retrying) return false
-  // who says itself that it holds is no reason to keep the channel waiting for ever
-  if (view.waiting.some((member) => !member.heldBack)) return false
-  // one that lives and never says how it fares keeps the channel for a day, and no longer
-  const reporters = input.pool.reporters(facts.hex).filter((one) => {
-    const isSettledWord = isGood(one) || one.live.result === 'fail'
-    return !one.conflict && (isSettledWord || !alarm.reached(one.heardMs + checkpointMs(scene, 4)))
+/** Complete when all live members succeeded and the last one has reached checkpoint 2. */
+function isCompleted(context: Scene, progress: SmallView): boolean {
+  const { input, facts, alarm } = context
+  if (progress.good === 0 || progress.inFlight > 0 || progress.retrying) return false
+  // Nodes held by their operators must not block the channel forever.
+  if (progress.waiting.some((member) => !member.heldBack)) return false
+  // A live node that never reports blocks the channel only until the last checkpoint.
+  const reporters = input.pool.reporters(facts.hex).filter((reporter) => {
+    const hasResult = isGood(reporter) || reporter.live.result === 'fail'
+    return !reporter.conflict && (hasResult || !alarm.reached(reporter.heardMs + checkpointMs(context, 4)))
   })
   const live = new Set(input.pool.members(input.nowMs).map(({ hex }) => hex))
-  // who has just come back is one of those who wait, before its own census says so
+  // A node that has just returned counts as waiting, even before its own census appears.
   if (input.self.member && !live.has(toHex(input.self.nodeKey))) return false
-  if (reporters.some((one) => live.has(one.hex) && !isGood(one))) return false
-  const last = reporters.reduce((most, one) => Math.max(most, one.heardMs), 0)
-  if (!reporters.every((one) => one.heardMs < last || one.live.seq >= 3)) return false
-  // Who has just started knows itself alone: the end is seen on settled evidence only.
-  return isSettled(scene, last)
+  if (reporters.some((reporter) => live.has(reporter.hex) && !isGood(reporter))) return false
+  const last = reporters.reduce((latest, reporter) => Math.max(latest, reporter.heardMs), 0)
+  if (!reporters.every((reporter) => reporter.heardMs < last || reporter.live.seq >= 3)) return false
+  // A node that has just started knows only itself, so require synced evidence.
+  return isSettled(context, last)
 }
 
 function hasFailed({ input, facts }: Scene): boolean {
   return input.pool.reporters(facts.hex).some(({ live }) => live.result === 'fail')
 }
 
-function confirm(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
+function confirmHalt(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
   const crossedMs = run.crossedMs ?? input.nowMs
-  if (lookSmall(scene, run).tries < 2) {
+  if (lookSmall(context, run).tries < 2) {
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: input.nowMs }
   }
   const { settleMs } = facts.rollout.policy.gate
   const isOver = alarm.reached(crossedMs + settleMs)
-  if (isOver && isSettled(scene, crossedMs) && isCovered(scene, run)) {
+  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
     return { ...run, phase: 'halted' }
   }
-  const patienceMs = Math.max(checkpointMs(scene, 1), 4 * settleMs)
-  return alarm.reached(crossedMs + patienceMs) ? { ...run, phase: 'stalled' } : run
+  const timeoutMs = Math.max(checkpointMs(context, 1), 4 * settleMs)
+  return alarm.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
 
-/** Good is a report at checkpoint 1; a retry is told at checkpoint 0, which proves nothing. */
+/** Success is an `ok` at checkpoint 1 or later. Checkpoint 0 only announces a retry. */
 export function isGood({ live, conflict }: Reporter): boolean {
   return !conflict && live.result === 'ok' && live.seq >= 2
 }
 
-function deadlineMs(scene: Scene, run: Run, { heardMs, live }: Reporter): number {
-  const { time } = scene.facts.rollout.policy
-  const grantMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
-  const retryMs = live.tries > 0 ? checkpointMs(scene, 0) + checkpointMs(scene, 1) + grantMs : 0
-  return heardMs + (checkpointMs(scene, 1) + grantMs) * (run.doubled ? 2 : 1) + retryMs
+function deadlineMs(context: Scene, run: Run, { heardMs, live }: Reporter): number {
+  const { time } = context.facts.rollout.policy
+  const graceMs = time.reportMs + time.migrateMs + time.startMs + time.shadowMs
+  const retryMs = live.tries > 0 ? checkpointMs(context, 0) + checkpointMs(context, 1) + graceMs : 0
+  return heardMs + (checkpointMs(context, 1) + graceMs) * (run.doubled ? 2 : 1) + retryMs
 }

@@ -1,3 +1,4 @@
+/** The state machine of staged plans: each stage fills, bakes, and then widens, holds or halts. */
 import { unreachable } from '../../base/assert.ts'
 import { PPM } from '../../base/units.ts'
 import type { Band } from '../../crowd/bands.ts'
@@ -22,31 +23,31 @@ import {
 } from './scene.ts'
 import type { Run } from '../decide/memory.ts'
 
-/** Stalled after this many bakes of waiting. */
+/** A hold becomes a stall after this many bake periods. */
 const stallBakes = 3
-/** Below this size a plan that is merely not SAFE goes on after a stall without any failure. */
+/** Smaller fleets may continue without passing the safety test, provided no node failed. */
 const smallSampleNodes = 2_000
-/** Stages of at most so many treated nodes judge a second failure at once. */
+/** Stages with at most this many treated nodes halt at the second failure. */
 const failFastMax = 4
 
 /**
- * One look at a rollout by stages (docs/gate.md §8): a pure step from run to run. The caller
- * repeats it until nothing moves, so that a node that slept catches up within one decision.
+ * One pure transition. The caller repeats it until the run stops changing, so a node that was
+ * offline catches up within one decision.
  */
-export function stepStaged(scene: Scene, run: Run): Run {
+export function stepStaged(context: Scene, run: Run): Run {
   switch (run.phase) {
     case 'waiting':
-      return leaveWaiting(scene, run)
+      return leaveWaiting(context, run)
     case 'shadow':
-      return leaveShadow(scene, run, fill)
+      return leaveShadow(context, run, startStage)
     case 'filling':
     case 'baking':
     case 'hold':
-      return measure(scene, overlay(scene, run))
+      return stepActive(context, overlay(context, run))
     case 'pending-halt':
-      return confirm(scene, run)
+      return confirmHalt(context, run)
     case 'stalled':
-      return haltLate(scene, run) ?? widenByQuorum(scene, run) ?? run
+      return haltWhileStalled(context, run) ?? widenByQuorum(context, run) ?? run
     case 'halted':
     case 'completed':
     case 'ended':
@@ -56,22 +57,22 @@ export function stepStaged(scene: Scene, run: Run): Run {
   }
 }
 
-function leaveWaiting(scene: Scene, run: Run): Run {
-  const { input, facts } = scene
+function leaveWaiting(context: Scene, run: Run): Run {
+  const { input, facts } = context
   const { policy } = facts.rollout
-  if (standstill(scene) !== null || !isSettled(scene, run.seenMs)) return run
-  if (bandAt(scene, 1)?.approve === 1 && facts.widenTo < 1) return run
+  if (standstill(context) !== null || !isSettled(context, run.seenMs)) return run
+  if (bandAt(context, 1)?.approve === 1 && facts.widenTo < 1) return run
   const reading = input.pool.verdicts(facts.hex)
   if (reading.tag === 'stage' && reading.stage > 1) {
-    return { ...fill(run, reading.stage, input.nowMs), away: true }
+    return { ...startStage(run, reading.stage, input.nowMs), away: true }
   }
-  // parameters change what runs: there is nothing to start beside it
+  // A params release has no new program to run in a shadow.
   const isSkipped = policy.others.shadow === 'off' || facts.known.body.kind === 'params'
-  if (isSkipped) return fill(run, 1, input.nowMs)
+  if (isSkipped) return startStage(run, 1, input.nowMs)
   return { ...run, phase: 'shadow', startMs: input.nowMs }
 }
 
-function fill(run: Run, stage: number, nowMs: number): Run {
+function startStage(run: Run, stage: number, nowMs: number): Run {
   return {
     ...run,
     phase: 'filling',
@@ -85,33 +86,33 @@ function fill(run: Run, stage: number, nowMs: number): Run {
   }
 }
 
-/** Every look: crossing, hysteresis, then what the phase waits for. */
-function measure(scene: Scene, run: Run): Run {
-  const { input, facts } = scene
+/** Checks the halt threshold, then the hold threshold (with hysteresis), then the phase's exit. */
+function stepActive(context: Scene, run: Run): Run {
+  const { input, facts } = context
   const fold = input.pool.fold(facts.hex)
   const bounds = thresholds(facts.rollout)
-  // open membership: evidence holds, it never halts, else sybils freeze the fleet (S61)
-  if (!input.pool.isOpen && hasCrossed(scene)) {
+  // With open membership evidence never halts, or Sybil nodes could freeze the fleet (S61).
+  if (!input.pool.isOpen && hasHaltEvidence(context)) {
     return { ...run, phase: 'pending-halt', crossedMs: input.nowMs }
   }
   const lg = holdLg(fold, facts.rollout, input.nowMs)
   const held = run.held ? lg >= bounds.holdLeft : lg >= bounds.hold
-  const next = aloneOver(scene, held === run.held ? run : { ...run, held })
-  const widened = widenByQuorum(scene, next)
+  const next = aloneOver(context, held === run.held ? run : { ...run, held })
+  const widened = widenByQuorum(context, next)
   if (widened !== null) return widened
-  return next.phase === 'filling' ? leaveFilling(scene, next) : leaveBaking(scene, next)
+  return next.phase === 'filling' ? leaveFilling(context, next) : leaveBaking(context, next)
 }
 
-/** The evidence is enough for a halt, once it is settled and covered. */
-function hasCrossed(scene: Scene): boolean {
-  const { input, facts } = scene
+/** Whether the evidence calls for a halt. `confirmHalt` then checks that it is complete. */
+function hasHaltEvidence(context: Scene): boolean {
+  const { input, facts } = context
   const { haltLg } = judge(input.pool.fold(facts.hex), facts.rollout)
-  return haltLg >= thresholds(facts.rollout).halt || failFast(scene) || hasFailedShadows(scene)
+  return haltLg >= thresholds(facts.rollout).halt || failFast(context) || hasFailedShadows(context)
 }
 
 /**
- * Tiny first stages: one failed try is repeated, a second failure is enough. Controls fail with
- * what ran before, and in a larger stage whoever reports first would own the release.
+ * In tiny first stages, a second failed attempt is enough to halt. Controls are ignored because
+ * they run the old version. In larger stages the rule would let the first reporters decide alone.
  */
 function failFast({ input, facts }: Scene): boolean {
   const { policy, bands } = facts.rollout
@@ -127,59 +128,58 @@ function failFast({ input, facts }: Scene): boolean {
   const tries = input.pool
     .reporters(facts.hex)
     .filter(({ arm, stage }) => arm === 'treated' && isTiny(stage))
-    .reduce((all, { live }) => all + live.tries, 0)
+    .reduce((sum, { live }) => sum + live.tries, 0)
   return tries >= 2
 }
 
 /**
- * `widen` skips waiting, never the first bake, a crossing to a halt or the signed list (S66): what
- * stalled before its halt was covered stays where it is.
+ * Applies a signed `widen`. It skips waiting, but never the first bake or evidence for a halt, even
+ * an unconfirmed one, and cannot exceed the signed stages (S66).
  */
-function widenByQuorum(scene: Scene, run: Run): Run | null {
-  const { input, facts } = scene
-  if (facts.widenTo <= run.stage || run.stage < 1 || standstill(scene) !== null) return null
-  if (hasCrossed(scene)) return null
-  const firstMs = (bandAt(scene, 1)?.bakeMs ?? 0) * run.bakeTimes
+function widenByQuorum(context: Scene, run: Run): Run | null {
+  const { input, facts } = context
+  if (facts.widenTo <= run.stage || run.stage < 1 || standstill(context) !== null) return null
+  if (hasHaltEvidence(context)) return null
+  const firstMs = (bandAt(context, 1)?.bakeMs ?? 0) * run.bakeTimes
   const baked = run.stage > 1 || (run.bakeMs !== null && input.nowMs >= run.bakeMs + firstMs)
-  return baked ? fill(run, facts.widenTo, input.nowMs) : null
+  return baked ? startStage(run, facts.widenTo, input.nowMs) : null
 }
 
-function leaveFilling(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
-  const band = bandAt(scene, run.stage)
-  if (band === undefined) return followMajority(scene, run)
+function leaveFilling(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
+  const band = bandAt(context, run.stage)
+  if (band === undefined) return followMajority(context, run)
   const fold = input.pool.fold(facts.hex)
-  const have = fold.stages[run.stage]
-  const treated = have?.treated ?? 0
-  const controls = have?.controls ?? 0
+  const counts = fold.stages[run.stage]
+  const treated = counts?.treated ?? 0
+  const controls = counts?.controls ?? 0
   const { nowMs } = input
   const { nodes } = facts.rollout.bands
-  const { treatedPpm } = armsAt(scene, band)
-  // the list is signed for a fleet of leaves: who lags behind is missing in the first stages
-  const isLess = treatedPpm < band.widthPpm
-  const qT = isLess ? Math.min(band.qT, quotaOf(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
-  if (!run.solo && treated >= asDrawn(scene, run.stage, { qT, treated }) && controls >= band.qC) {
+  const { treatedPpm } = armsAt(context, band)
+  // Signed quotas assume tier 0. Nodes of higher tiers are missing from the first stages.
+  const isReduced = treatedPpm < band.widthPpm
+  const qT = isReduced ? Math.min(band.qT, quotaOf(band.kT, (nodes * treatedPpm) / PPM)) : band.qT
+  if (!run.solo && treated >= effectiveQuota(context, run.stage, { qT, treated }) && controls >= band.qC) {
     return { ...run, phase: 'baking', bakeMs: nowMs, enrolledAtBake: treated }
   }
   if (run.stood) return run
-  if (whyNobodyAlone(scene, run) !== null) return { ...run, phase: 'stalled' }
-  // a draw can leave a stage of a few nodes empty, and nobody to go alone in it; a larger one that
-  // is silent is another thing
+  if (whyNobodyAlone(context, run) !== null) return { ...run, phase: 'stalled' }
+  // Skip a tiny stage that the draw left empty. Silence in a larger stage is not chance.
   const isTiny = nodes * treatedPpm <= tinyNodes * PPM
   if (treated === 0 && isTiny && alarm.reached(run.startMs + band.bakeMs / 2)) {
-    return bandAt(scene, run.stage + 1) === undefined ? run : fill(run, run.stage + 1, nowMs)
+    return bandAt(context, run.stage + 1) === undefined ? run : startStage(run, run.stage + 1, nowMs)
   }
   if (!alarm.reached(run.startMs + facts.rollout.policy.plan.fillWithinMs)) {
-    return followMajority(scene, run)
+    return followMajority(context, run)
   }
-  const half = !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
-  return half
+  const isHalfFilled = !run.solo && treated * 2 >= qT && controls * 2 >= band.qC && fold.failed === 0
+  return isHalfFilled
     ? { ...run, phase: 'baking', bakeMs: nowMs, bakeTimes: 2, enrolledAtBake: treated }
     : { ...run, phase: 'stalled' }
 }
 
-/** Half of those whom the draw sent there, where they are counted and fewer than expected. */
-function asDrawn(
+/** Caps the quota at half the nodes actually assigned to the stage, if that number is known. */
+function effectiveQuota(
   { input, facts }: Scene,
   stage: number,
   { qT, treated }: { readonly qT: number; readonly treated: number }
@@ -188,43 +188,43 @@ function asDrawn(
   return drawn === null ? qT : Math.min(qT, Math.max(1, Math.ceil(drawn / 2)))
 }
 
-function leaveBaking(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
-  const band = bandAt(scene, run.stage)
+function leaveBaking(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
+  const band = bandAt(context, run.stage)
   if (band === undefined || run.bakeMs === null) return run
   if (run.stood) return run.phase === 'hold' ? run : { ...run, phase: 'hold', heldSinceMs: null }
-  const jumped = followMajority(scene, run)
+  const jumped = followMajority(context, run)
   if (jumped !== run) return jumped
-  const hard = evidenceToHold(scene, run)
-  const isBaked = alarm.reached(run.bakeMs + bakeOf(scene, run, band) * run.bakeTimes)
-  const soft = isBaked ? reasonsToWait(scene, run) : []
+  const hard = evidenceToHold(context, run)
+  const isBaked = alarm.reached(run.bakeMs + effectiveBakeMs(context, run, band) * run.bakeTimes)
+  const soft = isBaked ? reasonsToWait(context, run) : []
   if (hard.length === 0 && soft.length === 0) {
     const baking: Run = run.phase === 'hold' ? { ...run, phase: 'baking', heldSinceMs: null } : run
     if (!isBaked) return baking
-    if (bandAt(scene, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
-    return fill(baking, run.stage + 1, input.nowMs)
+    if (bandAt(context, run.stage + 1) === undefined) return { ...baking, phase: 'completed' }
+    return startStage(baking, run.stage + 1, input.nowMs)
   }
   const since = run.heldSinceMs ?? input.nowMs
-  // more time alone may never tell: after one further bake as many reporters again speak
+  // Waiting alone may never decide, so call up the reserve reporters after one more bake.
   const calledUp = run.calledUp === true || alarm.reached(since + band.bakeMs)
   const isSame = run.phase === 'hold' && run.heldSinceMs === since && run.calledUp === calledUp
   const open = input.pool.isOpen ? { openHeldMs: run.openHeldMs ?? since } : {}
   const held: Run = isSame ? run : { ...run, ...open, phase: 'hold', heldSinceMs: since, calledUp }
-  if (input.pool.isOpen && !isOpenHoldOver(scene, held)) return held
+  if (input.pool.isOpen && !isOpenHoldOver(context, held)) return held
   if (!alarm.reached(since + stallBakes * band.bakeMs)) return held
-  const isQuiet = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
-  const next = bandAt(scene, run.stage + 1)
-  // a small sample cannot be SAFE: without any failure it goes on, with one it asks
-  if (isQuiet && next !== undefined && next.approve === 0 && isSmallSample(scene)) {
-    return { ...fill(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
+  const hasNoFailures = hard.length === 0 && input.pool.fold(facts.hex).failed === 0
+  const next = bandAt(context, run.stage + 1)
+  // A small sample cannot pass the safety test. Continue if nothing failed, otherwise stall.
+  if (hasNoFailures && next !== undefined && next.approve === 0 && isSmallSample(context)) {
+    return { ...startStage(run, run.stage + 1, input.nowMs), bakeTimes: 2 }
   }
   return { ...held, phase: 'stalled' }
 }
 
-/** The first nodes of all bake as long as the first stage, also where tiers left that one empty. */
-function bakeOf({ input, facts }: Scene, { stage }: Run, { bakeMs }: Band): number {
+/** The first non-empty stage bakes at least as long as stage 1, which tiers may leave empty. */
+function effectiveBakeMs({ input, facts }: Scene, { stage }: Run, { bakeMs }: Band): number {
   const { stages } = input.pool.fold(facts.hex)
-  const isFirst = stages.slice(0, stage).every((one) => one.treated === 0)
+  const isFirst = stages.slice(0, stage).every((counts) => counts.treated === 0)
   return isFirst ? Math.max(bakeMs, facts.rollout.bands.list[0]?.bakeMs ?? 0) : bakeMs
 }
 
@@ -232,48 +232,48 @@ function isSmallSample({ facts }: Scene): boolean {
   return facts.rollout.bands.nodes < smallSampleNodes
 }
 
-/** A node that was away goes where more than half of the drawn voters are. */
+/** A node that was offline jumps to the stage reported by the majority of voters. */
 function followMajority({ input, facts }: Scene, run: Run): Run {
   if (!run.away) return run
   const reading = input.pool.verdicts(facts.hex)
   return reading.tag === 'stage' && reading.stage > run.stage
-    ? fill(run, reading.stage, input.nowMs)
+    ? startStage(run, reading.stage, input.nowMs)
     : run
 }
 
 /**
- * Who waits for people goes on measuring: nodes that run the release may fail later, or their
- * reports come when a partition heals, and only a halt takes it back from the others (S63).
+ * A stalled rollout can still halt. Nodes may fail later, or reports may arrive when a partition
+ * heals, and only a halt rolls back the others (S63).
  */
-function haltLate(scene: Scene, run: Run): Run | null {
-  const { input, alarm } = scene
-  if (input.pool.isOpen || !hasCrossed(scene)) return null
-  // what is heard wakes a node by itself; a stall may last for weeks, so it looks seldom besides
-  alarm.reached(input.nowMs + checkpointMs(scene, 1))
-  const isComplete = isCovered({ ...scene, alarm: new Alarm(input.nowMs) }, run)
+function haltWhileStalled(context: Scene, run: Run): Run | null {
+  const { input, alarm } = context
+  if (input.pool.isOpen || !hasHaltEvidence(context)) return null
+  // New evidence wakes the node anyway, and a stall can last weeks, so poll rarely.
+  alarm.reached(input.nowMs + checkpointMs(context, 1))
+  const isComplete = isCovered({ ...context, alarm: new Alarm(input.nowMs) }, run)
   return isComplete ? { ...run, phase: 'pending-halt', crossedMs: input.nowMs } : null
 }
 
-/** A bundle alone proves nothing: the own set must be settled and near-complete (S63). */
-function confirm(scene: Scene, run: Run): Run {
-  const { input, facts, alarm } = scene
+/** A subset of reports can mislead, so halt only on synced, nearly complete evidence (S63). */
+function confirmHalt(context: Scene, run: Run): Run {
+  const { input, facts, alarm } = context
   const { nowMs } = input
   const crossedMs = run.crossedMs ?? nowMs
-  if (!hasCrossed(scene)) {
+  if (!hasHaltEvidence(context)) {
     if (run.stage === 0) return { ...run, phase: 'shadow', crossedMs: null }
     return { ...run, phase: 'hold', crossedMs: null, heldSinceMs: nowMs, held: true }
   }
   const { settleMs } = facts.rollout.policy.gate
   const isOver = alarm.reached(crossedMs + settleMs)
-  if (isOver && isSettled(scene, crossedMs) && isCovered(scene, run)) {
+  if (isOver && isSettled(context, crossedMs) && isCovered(context, run)) {
     return { ...run, phase: 'halted' }
   }
-  const bakeMs = bandAt(scene, run.stage)?.bakeMs ?? 0
-  const patienceMs = Math.max(bakeMs, 4 * settleMs)
-  return alarm.reached(crossedMs + patienceMs) ? { ...run, phase: 'stalled' } : run
+  const bakeMs = bandAt(context, run.stage)?.bakeMs ?? 0
+  const timeoutMs = Math.max(bakeMs, 4 * settleMs)
+  return alarm.reached(crossedMs + timeoutMs) ? { ...run, phase: 'stalled' } : run
 }
 
-/** When this node's turn in `stage` comes: the drawn delay after the local start of the stage. */
+/** The time of this node's turn: the local start of the stage plus its jitter delay. */
 export function turnMs({ input, facts }: Scene, run: Run, stage: number): number {
   const { lottery, policy } = facts.rollout
   const bakeMs =

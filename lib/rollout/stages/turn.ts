@@ -1,3 +1,4 @@
+/** Determines whether it is this node's turn to upgrade in a live rollout. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { PPM } from '../../base/units.ts'
 import { jitterDraw, type U64 } from '../../crowd/draws.ts'
@@ -11,116 +12,115 @@ import { evidenceToHold } from './reasons.ts'
 import { turnMs } from './staged.ts'
 import type { Run } from '../decide/memory.ts'
 
-/** Whether this node's turn has come, part by part. */
+/** It is the node's turn when `place`, `shadow` and `jitter` are all true. */
 export interface Turn {
   readonly place: boolean
   readonly shadow: boolean
   readonly jitter: boolean
-  /** For people: most looks are "not yet", and nobody reads why. */
+  /** The explanation for `why`. Lazy, because it is rarely read. */
   readonly text: () => string
-  /** Why it waits although its drawn moment may have come; absent: for that alone. */
+  /** The reason for a delay beyond the normal jitter, if any. */
   readonly delay?: string
-  /** Its hash says this stage, so its reports count. */
+  /** The node upgrades in its assigned stage, so its reports count. */
   readonly counted: boolean
-  /** It may switch although the evidence holds: the one node by which a hold ends in a verdict. */
+  /** The node may upgrade despite a hold, to provide the evidence that resolves it. */
   readonly underHold: boolean
 }
 
-const byHand = () => 'applied by hand, out of turn; reports of it count nowhere'
+const manualText = () => 'applied by hand, out of turn; reports of it count nowhere'
 
-/** Where this node stands in a live rollout. */
-export function turnOf(scene: Scene, run: Run, standing: Standing): Turn {
-  const { input, facts } = scene
+export function turnOf(context: Scene, run: Run, standing: Standing): Turn {
+  const { input, facts } = context
   if ((input.self.appliedNow ?? []).some((id) => equal(id, facts.id))) {
-    const text = byHand
+    const text = manualText
     return { place: true, shadow: true, jitter: true, text, counted: false, underHold: false }
   }
-  return facts.rollout.bands.small ? smallTurn(scene, run) : stagedTurn(scene, run, standing)
+  return facts.rollout.bands.small ? smallTurn(context, run) : stagedTurn(context, run, standing)
 }
 
-function smallTurn(scene: Scene, run: Run): Turn {
+function smallTurn(context: Scene, run: Run): Turn {
   const base = { shadow: true, jitter: true, counted: !run.away, underHold: false }
-  const mine = run.mine.find(({ arm }) => arm === 'treated')
+  const enrolment = run.mine.find(({ arm }) => arm === 'treated')
   if (run.failedTries > 0 && run.failedMs !== null) {
-    const isOver = scene.alarm.reached(run.failedMs + checkpointMs(scene, 0))
+    const isOver = context.alarm.reached(run.failedMs + checkpointMs(context, 0))
     return {
       ...base,
       place: isOver && run.phase === 'filling',
       text: () => 'waits to try once more'
     }
   }
-  if (mine !== undefined)
+  if (enrolment !== undefined)
     return { ...base, place: run.phase === 'filling', text: () => 'its turn has come' }
   if (run.phase === 'waiting')
-    return { ...base, place: false, text: () => 'looking at what the fleet does' }
-  const view = lookSmall(scene, run)
-  const own = toHex(scene.input.self.nodeKey)
-  const at = view.waiting.findIndex(({ hex }) => hex === own)
+    return { ...base, place: false, text: () => 'syncing with the fleet' }
+  const progress = lookSmall(context, run)
+  const ownKey = toHex(context.input.self.nodeKey)
+  const index = progress.waiting.findIndex(({ hex }) => hex === ownKey)
   const text = () =>
-    at < 0
+    index < 0
       ? 'this node is no member yet: its census has not been heard'
-      : at < view.free
-        ? 'next in order, looks twice'
-        : `${at} before it, ${view.inFlight} on their way, ${view.good} good`
-  return { ...base, place: isMyTurn(scene, run), text }
+      : index < progress.free
+        ? 'next in order, confirming with peers'
+        : `${index} before it, ${progress.inFlight} on their way, ${progress.good} good`
+  return { ...base, place: isMyTurn(context, run), text }
 }
 
-function stagedTurn(scene: Scene, run: Run, standing: Standing): Turn {
+function stagedTurn(context: Scene, run: Run, standing: Standing): Turn {
   const { stage, u } = standing
-  const text = () => placeText(scene, run, standing)
+  const text = () => placeText(context, run, standing)
   const isOpen = run.phase === 'filling' || run.phase === 'baking' || run.phase === 'hold'
   const place = isOpen && stage !== null && stage <= run.stage
-  // who comes late has waited: only the own stage is spread, and the one its weight opens
+  // Jitter applies only in the node's own stage or the one its weight allows, not to late nodes.
   const isOwn = stage === run.stage
-  const isSpread = isOwn || stageByWeight(scene) === run.stage
-  // who was away for long may have to let its turn wait
-  const isLater = place && isOwn && openedMs(scene, run) > run.startMs
-  const waits = isLater && isAwaited(scene, run, standing)
-  const opened = waits ? { ...run, startMs: openedMs(scene, run) } : run
-  const jitter = place && (!isSpread || scene.alarm.reached(turnMs(scene, opened, run.stage)))
-  const shadow = !run.solo || isMyTurnAlone(scene, run, u)
-  const counted = isOwn && !run.away && !isJustBack(scene, run)
-  const underHold = counted && jitter && isOneMore(scene, run)
+  const hasJitter = isOwn || stageByWeight(context) === run.stage
+  // A node back from a long absence may have to postpone its turn.
+  const isLater = place && isOwn && openedMs(context, run) > run.startMs
+  const waits = isLater && isAwaited(context, run, standing)
+  const opened = waits ? { ...run, startMs: openedMs(context, run) } : run
+  const jitter = place && (!hasJitter || context.alarm.reached(turnMs(context, opened, run.stage)))
+  const shadow = !run.solo || isMyTurnAlone(context, run, u)
+  const counted = isOwn && !run.away && !isJustBack(context, run)
+  const underHold = counted && jitter && mayUpgradeUnderHold(context, run)
   const turn = { place, shadow, jitter, text, counted, underHold }
-  const delay = waits ? backText(scene, run) : null
+  const delay = waits ? backText(context, run) : null
   return delay === null ? turn : { ...turn, delay }
 }
 
-function placeText(scene: Scene, run: Run, { stage, u }: Standing): string {
+function placeText(context: Scene, run: Run, { stage, u }: Standing): string {
   const share = Number((u * 1_000n) >> 64n) / 10
-  const reach = (scene.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
+  const reach = (context.facts.rollout.bands.list[run.stage - 1]?.reachPpm ?? 0) / (PPM / 100)
   const where =
     stage === null
       ? `place ${share.toFixed(1)} %, kept as control until the last bake ends`
       : `place ${share.toFixed(1)} %, stage ${stage}; ${run.stage} reaches ${reach.toFixed(1)} %`
-  const back = backText(scene, run)
-  return `${where}${armText(scene, run)}${back === null ? '' : `; ${back}`}`
+  const quietPeriod = backText(context, run)
+  return `${where}${armText(context, run)}${quietPeriod === null ? '' : `; ${quietPeriod}`}`
 }
 
 /**
- * Two early failures hold, and a hold that lets nobody switch would never learn more: neither halt
- * nor clear. So under a hold by evidence the stage goes on by single nodes, in the order of their
- * delays, each after the report of the one before could be here, up to its reporters (S68).
+ * Two early failures cause a hold, which could never halt or clear without more evidence. So nodes
+ * keep upgrading one at a time in jitter order, each after the previous report is due, up to the
+ * stage's number of reporters (S68).
  */
-function isOneMore(scene: Scene, run: Run): boolean {
-  const { input, facts, alarm } = scene
+function mayUpgradeUnderHold(context: Scene, run: Run): boolean {
+  const { input, facts, alarm } = context
   const { rollout } = facts
   const band = rollout.bands.list[run.stage - 1]
   const fold = input.pool.fold(facts.hex)
-  if (band === undefined || evidenceToHold(scene, run).length === 0) return false
-  // S104: what people have stopped goes on by itself only when the evidence has cleared
+  if (band === undefined || evidenceToHold(context, run).length === 0) return false
+  // After a brake or pause, continue only once the evidence has cleared (S104).
   if ((run.lapsedMs ?? null) !== null) return false
-  const most = run.calledUp === true ? band.moreT : band.kT
-  if ((fold.stages[run.stage]?.treated ?? 0) >= most) return false
+  const maxTreated = run.calledUp === true ? band.moreT : band.kT
+  if ((fold.stages[run.stage]?.treated ?? 0) >= maxTreated) return false
   if (run.mine.some(({ arm, stage }) => arm === 'treated' && stage === run.stage)) return true
-  const last = lastSwitched(scene, run.stage)
+  const last = lastSwitched(context, run.stage)
   if (last === null) return true
-  const openMs = last.heardMs + checkpointMs(scene, 0)
+  const openMs = last.heardMs + checkpointMs(context, 0)
   if (!alarm.reached(openMs)) return false
   const { settleMs } = rollout.policy.gate
-  // the window behind the last one doubles, as nodes in it may be switched off
+  // The eligible range doubles every `settle`, because the next nodes may be offline.
   const arm = Math.max(1, Math.floor((rollout.bands.nodes * band.widthPpm) / PPM))
-  const behind = delayOf(scene, run.stage, input.self.nodeKey) - last.delay
+  const behind = delayOf(context, run.stage, input.self.nodeKey) - last.delay
   let ticks = 0
   while (ticks < 64 && ((1n << 64n) << BigInt(ticks)) / BigInt(arm) < behind) ticks++
   return alarm.reached(openMs + ticks * settleMs)
@@ -131,28 +131,28 @@ interface Switched {
   readonly delay: U64
 }
 
-/** The latest enrolment heard in a stage, and the longest delay drawn among those who switched. */
-function lastSwitched(scene: Scene, stage: number): Switched | null {
-  const fold = scene.input.pool.fold(scene.facts.hex)
-  const byStage = switched.get(fold) ?? new Map<number, Switched | null>()
-  switched.set(fold, byStage)
-  const held = byStage.get(stage)
-  if (held !== undefined) return held
-  const last = scene.input.pool
-    .reporters(scene.facts.hex)
-    .filter((one) => one.arm === 'treated' && one.stage === stage)
-    .map((one): Switched => ({ heardMs: one.heardMs, delay: delayOf(scene, stage, one.key) }))
-    .reduce<Switched | null>(later, null)
+/** The latest enrolment time and the largest jitter draw among a stage's treated nodes. */
+function lastSwitched(context: Scene, stage: number): Switched | null {
+  const fold = context.input.pool.fold(context.facts.hex)
+  const byStage = cache.get(fold) ?? new Map<number, Switched | null>()
+  cache.set(fold, byStage)
+  const cached = byStage.get(stage)
+  if (cached !== undefined) return cached
+  const last = context.input.pool
+    .reporters(context.facts.hex)
+    .filter((reporter) => reporter.arm === 'treated' && reporter.stage === stage)
+    .map((reporter): Switched => ({ heardMs: reporter.heardMs, delay: delayOf(context, stage, reporter.key) }))
+    .reduce<Switched | null>(mergeLatest, null)
   byStage.set(stage, last)
   return last
 }
 
-function later(a: Switched | null, b: Switched): Switched {
+function mergeLatest(a: Switched | null, b: Switched): Switched {
   if (a === null) return b
   return { heardMs: Math.max(a.heardMs, b.heardMs), delay: a.delay > b.delay ? a.delay : b.delay }
 }
 
-const switched = new WeakMap<Fold, Map<number, Switched | null>>()
+const cache = new WeakMap<Fold, Map<number, Switched | null>>()
 
 function delayOf({ facts }: Scene, stage: number, nodeKey: Bytes): U64 {
   return jitterDraw({ lottery: facts.rollout.lottery, stage, nodeKey })
