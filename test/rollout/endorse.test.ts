@@ -81,12 +81,12 @@ test('an expired or withdrawn endorsement stops further upgrades', (t) => {
   t.is(world.running(release), 1)
   world.run(4 * HOUR)
   t.is(world.running(release), 1, 'upgraded nodes keep the release')
-  t.is(condition()?.text, 'Acme audit endorsed it for a time that is over')
+  t.is(condition()?.text, 'Acme audit endorsed it, but the endorsement has expired')
   world.hear(endorse(release, { seq: 2 }))
   world.run(MINUTE)
   world.hear(endorse(release, { seq: 3, given: false }))
   world.run(SECOND)
-  t.is(condition()?.text, 'Acme audit has taken its endorsement back')
+  t.is(condition()?.text, 'Acme audit has withdrawn its endorsement')
 })
 
 test('an endorsement survives a restart and is voided by a conflicting one', (t) => {

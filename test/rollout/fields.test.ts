@@ -174,7 +174,7 @@ test('unsupported fields are rejected with a hint', (t) => {
     [{ health: { crashLoop: { max: 5 } } }, 'health.crashLoop.max', /within a minute/],
     [{ health: { boots: 5 } }, 'health.boots', /within a minute/],
     [{ health: { checks: [{}] } }, 'health.checks', /`health.probe` in ota.json/],
-    [{ retry: { timedOut: 0 } }, 'retry.timedOut', /has failed/],
+    [{ retry: { timedOut: 0 } }, 'retry.timedOut', /counts as a failure/],
     [{ retry: { host: 4 } }, 'retry.host', /three times at most/],
     [{ deadlines: { trial: '1h' } }, 'deadlines.trial', /`handover.observe` in ota.json/],
     [{ endBehavior: 'force' }, 'endBehavior', /ota-publish abort/],

@@ -133,7 +133,7 @@ export function trustNow(input: Moment, first: boolean): Answer {
   const { believed, nowMs, clockSkewMs, pool } = input
   const { trust, fork } = believed
   if (trust === null) return unmet('TRUST_UNSETTLED', 'no trust is here yet')
-  if (fork.length > 0) return unmet('TRUST_FORK', 'two trust documents conflict')
+  if (fork.length > 0) return unmet('TRUST_FORK', 'two trusts stand against each other')
   const { version, protoLow } = trust.body
   if (protoLow > wireVersions.high) {
     const required = `trust ${version} asks for gossip protocol ${protoLow}`
