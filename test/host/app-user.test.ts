@@ -13,7 +13,6 @@ import { createHome, outputAs, withHomeAccess } from '../../lib/host/rights/acce
 import type { AppUser } from '../../lib/host/rights/user.ts'
 import { Conductor } from './conductor.ts'
 import { ask, local, upgraded } from './state-live.ts'
-import { distPath } from '../tools/paths.ts'
 
 const options = { skip: process.getuid?.() !== 0, timeout: 180_000 }
 const first = { name: 'first', uid: 4711, gid: 4712 }
@@ -102,16 +101,15 @@ test('the app gets a copy of a Node that its user cannot reach', options, async 
   await fs.mkdir(join(top, 'private'), { mode: 0o700 })
   await fs.copyFile(process.execPath, node)
   const script = `
-    import { environment } from './app/environment.js'
-    import { realDisk } from './disk.js'
-    import { Home } from './files/home.js'
+    import { environment } from '${import.meta.resolve('../../lib/host/app/environment.js')}'
+    import { realDisk } from '${import.meta.resolve('../../lib/host/disk.js')}'
+    import { Home } from '${import.meta.resolve('../../lib/host/files/home.js')}'
     process.umask(0o077)
     const home = new Home(realDisk(), process.argv[1], ${JSON.stringify(first)})
     await home.prepare()
     process.stdout.write(environment(home.places('a', '0-1'), {}).PATH)`
-  const cwd = distPath('lib/host')
   const args = ['--input-type=module', '-e', script, home]
-  const { stdout } = await promisify(execFile)(node, args, { cwd })
+  const { stdout } = await promisify(execFile)(node, args)
   const used = await outputAs(first, ['env', `PATH=${stdout}`, 'node', '-p', 'process.execPath'])
   t.is(used, join(home, 'runtime/node'))
 })
