@@ -2,7 +2,7 @@
 import test, { type TestContext } from 'brittle'
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
-import type { NodeStatus } from '../../lib/cli/node/views.ts'
+import type { NodeStatus } from '../../lib/cli/node/node-status.ts'
 import { plan } from '../e2e/world.ts'
 import { stretchLess } from './inside.ts'
 import { Machine, World } from './machines.ts'

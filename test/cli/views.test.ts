@@ -2,7 +2,8 @@
 import test from 'brittle'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
 import { sentenceOf } from '../../lib/cli/node/words/alarms.ts'
-import { statusLines as linesAt, type NodeStatus } from '../../lib/cli/node/views.ts'
+import { statusLines as linesAt } from '../../lib/cli/node/views.ts'
+import type { NodeStatus } from '../../lib/cli/node/node-status.ts'
 import { whyLines } from '../../lib/cli/node/words/why.ts'
 import type { StatusView, WhyView } from '../../lib/node/views.ts'
 

@@ -1,10 +1,7 @@
-import { fromText, toText, type Bytes } from '../../base/bytes.ts'
-import { OtaError } from '../../base/errors.ts'
-import { toName } from '../../trust/names.ts'
+import { fromText, toText } from '../../base/bytes.ts'
 
 /** What is shown of a foreign text at most. */
 const SHOWN_BYTES = 4_096
-const PREFIX_LEAST = 6
 
 /**
  * Foreign text for a terminal: control, format (bidirectional and zero-width) and separator
@@ -21,30 +18,6 @@ export function escapeText(text: string): string {
     return `\\u{${(char.codePointAt(0) ?? 0).toString(16)}}`
   })
   return cut ? `${safe}… (${bytes.byteLength} bytes)` : safe
-}
-
-/**
- * The one candidate whose z32 name begins with `text`; a prefix needs six characters. Throws
- * `USAGE` when none or several match, and names `what` (for example "release").
- */
-export function findByName(text: string, candidates: readonly Bytes[], what: string): Bytes {
-  const names = new Map(candidates.map((bytes) => [toName(bytes), bytes] as const))
-  const exact = names.get(text)
-  if (exact !== undefined) return exact
-  if (text.length < PREFIX_LEAST) {
-    throw new OtaError('USAGE', `"${text}" is too short for the id of a ${what}`, {
-      hint: `give at least ${PREFIX_LEAST} characters`
-    })
-  }
-  const matches = [...names].filter(([name]) => name.startsWith(text))
-  const first = matches[0]
-  if (first === undefined) throw new OtaError('USAGE', `no ${what} "${escapeText(text)}" is known`)
-  if (matches.length > 1) {
-    throw new OtaError('USAGE', `"${text}" names ${matches.length} of a ${what}`, {
-      hint: 'give more characters of the id'
-    })
-  }
-  return first[1]
 }
 
 /** Rows as columns, two spaces apart; the last column is not padded. */
@@ -67,17 +40,5 @@ export function amount(count: number, noun: string, plural = `${noun}s`): string
   return `${count} ${count === 1 ? noun : plural}`
 }
 
-/** A time for people, local and with its zone, to the second. */
-export function formatTime(ms: number): string {
-  const at = new Date(ms)
-  const zone = -at.getTimezoneOffset()
-  const minutes = Math.abs(zone)
-  const sign = zone < 0 ? '-' : '+'
-  const offset = `${sign}${two(Math.floor(minutes / 60))}:${two(minutes % 60)}`
-  const date = `${at.getFullYear()}-${two(at.getMonth() + 1)}-${two(at.getDate())}`
-  return `${date} ${two(at.getHours())}:${two(at.getMinutes())}:${two(at.getSeconds())} ${offset}`
-}
-
-function two(n: number): string {
-  return String(n).padStart(2, '0')
-}
+export { formatTime } from '../../host/date-time.ts'
+export { findByName } from '../../trust/find-by-name.ts'

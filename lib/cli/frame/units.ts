@@ -27,31 +27,6 @@ export function parseDuration(text: string, what: string): number {
   return ms
 }
 
-const moment =
-  /^(\d{4}-\d\d-\d\d)(?:[T ]\d\d:\d\d(?::\d\d(?:\.\d+)?)?(?: ?(?:Z|UTC|[-+]\d\d:?\d\d))?)?$/
-
-/**
- * Reads `6h` from now, or a day or a time, local where it names no zone, as unix ms; throws
- * `USAGE`.
- */
-export function parseMoment(text: string, what: string, nowMs: number): number {
-  const delayMs = durationMs(text)
-  if (delayMs !== null) return nowMs + delayMs
-  const [whole, day] = moment.exec(text) ?? []
-  // Of a day alone `Date` makes midnight in UTC, and of 30 February 2 March.
-  const time = whole === day ? `${text}T00:00` : text
-  const atMs = day !== undefined && isDay(day) ? Date.parse(time) : NaN
-  if (Number.isSafeInteger(atMs)) return atMs
-  throw new OtaError('USAGE', `${what} is a time, got "${text}"`, {
-    hint: 'write it as 6h, 2026-11-21T18:00 (local) or 2026-11-21T18:00:00Z'
-  })
-}
-
-function isDay(text: string): boolean {
-  const atMs = Date.parse(`${text}T00:00Z`)
-  return !Number.isNaN(atMs) && new Date(atMs).toISOString().startsWith(text)
-}
-
 /** Reads `64MiB`, `64M` (the same), `10MB`, `512` as bytes; throws `USAGE` that names `what`. */
 export function parseSize(text: string, what: string): number {
   const match = /^(\d+(?:\.\d+)?)(B|kB|MB|GB|KiB|MiB|GiB|K|M|G|)$/.exec(text)
@@ -107,3 +82,4 @@ export function formatDuration(ms: number): string {
 export function formatShare(ppm: number): string {
   return `${(ppm / 10_000).toFixed(1)} %`
 }
+export { parseMoment } from '../../host/date-time.ts'

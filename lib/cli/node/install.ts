@@ -1,4 +1,5 @@
 import { basename, join, resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { fromText, toText } from '../../base/bytes.ts'
 import { isOtaError, OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -73,7 +74,7 @@ async function install(context: Context): Promise<Outcome> {
   const { unitFiles } = await import('../../host/unit/unit.ts')
   const config = await soundConfig(context)
   const { name, folder, isHere } = targetOf(context)
-  const script = join(import.meta.dirname, '..', '..', '..', 'bin', 'ota-node.js')
+  const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
   const files = unitFiles({
     name,
     home: homeOf(context),

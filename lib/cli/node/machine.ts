@@ -8,7 +8,7 @@ import { limitsOf, type LimitsView } from '../../host/rights/limits.ts'
 import type { AppUser } from '../../host/rights/user.ts'
 import { readShadowReport, showShadowReport } from '../../host/shadow/report.ts'
 import { paramsInForce, type ParamsInForce } from './params.ts'
-import { detailLines } from './words/failures.ts'
+import { detailLines } from './failure-details.ts'
 
 /** What holds the app of this node, and what a shadow found of the release it is about. */
 export interface MachineView {

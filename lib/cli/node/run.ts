@@ -1,4 +1,5 @@
-import { join, resolve } from 'node:path'
+import { resolve } from 'node:path'
+import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../base/codes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Log } from '../../base/ports.ts'
@@ -55,7 +56,7 @@ export async function run(context: Context): Promise<Outcome> {
   }
   if (context.dryRun) return { message: `would run the home ${home}` }
   const { daemonFlags, runLauncher } = await import('../../host/launcher/run.ts')
-  const script = join(import.meta.dirname, '..', '..', '..', 'bin', 'ota-node.js')
+  const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
   const words = [script, 'daemon', ...daemonWords(context, home)]
   const log = await logOf(context)
   const program = [process.execPath, ...daemonFlags, ...words]

@@ -1,37 +1,19 @@
 import { DAY } from '../../base/units.ts'
-import type { MirrorView } from '../../feed/mirror/mirrors.ts'
-import type { Failure } from '../../host/diagnostics/failures.ts'
 import type { AssentView, ReleaseView, StatusView } from '../../node/views.ts'
-import { amount, escapeText, formatTime, table } from '../frame/text.ts'
+import { amount, escapeText, table } from '../frame/text.ts'
+import { formatTime } from '../../host/date-time.ts'
 import { formatDuration } from '../frame/units.ts'
 import { failureRows } from './words/failures.ts'
 import { fetchText } from './words/fetch.ts'
 import { queuedText } from './words/queued.ts'
 import { sentenceOf } from './words/alarms.ts'
-import type { BehindView } from './fleet/behind.ts'
 import { eraLine } from './eras/line.ts'
 import { behindLine } from './words/behind.ts'
 import { machineRows } from './words/machine.ts'
-import type { MachineView } from './machine.ts'
-import { ownRows, type OwnView } from './own/view.ts'
+import { ownRows } from './words/self-update.ts'
+import type { NodeStatus } from './node-status.ts'
 import type { SlotView } from './slot.ts'
 import { reasonText } from './words/reasons.ts'
-
-/** What the control socket answers to `status`. */
-export interface NodeStatus extends StatusView {
-  /** The slot of its invite; null in an open network, or without an invite. */
-  readonly slot: SlotView | null
-  /** Mirrors of the configuration; absent where there are none. */
-  readonly mirrors?: readonly MirrorView[]
-  /** The fleet has completed a newer release than what runs here. */
-  readonly behind?: BehindView | null
-  /** What this machine holds the app to, and what the last shadow found; absent: not asked. */
-  readonly machine?: MachineView
-  /** Older daemons omit it. */
-  readonly failures?: readonly Failure[]
-  /** The daemon's own network; null: it is kept new by its package alone. */
-  readonly self?: OwnView | null
-}
 
 /** `ota-node status` for a person: one fact a line. */
 export function statusLines(view: NodeStatus, nowMs: number): readonly string[] {

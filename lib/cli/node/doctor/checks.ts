@@ -8,7 +8,7 @@ import { callDaemon } from '../../../control/client.ts'
 import type { Context } from '../../frame/program.ts'
 import { faultText, judgeConfig } from '../config/read.ts'
 import { configFileOf, controlSocket, homeOf } from '../home.ts'
-import type { NodeStatus } from '../views.ts'
+import type { NodeStatus } from '../node-status.ts'
 import { readBelief } from '../offline/belief.ts'
 import { judgeNetwork } from './network.ts'
 

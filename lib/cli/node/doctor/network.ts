@@ -3,11 +3,11 @@ import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
 import { finding, type Finding } from '../../../host/doctor/findings.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import { signedDateMs } from '../../../trust/views/signed-date.ts'
-import { formatTime } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration } from '../../frame/units.ts'
 import { VERSION } from '../../version.ts'
 import type { NodeConfig } from '../config/schema.ts'
-import type { NodeStatus } from '../views.ts'
+import type { NodeStatus } from '../node-status.ts'
 
 /** What is known of the network: from the daemon, or without one from the files of the home. */
 export interface NetworkFacts {

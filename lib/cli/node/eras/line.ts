@@ -1,5 +1,6 @@
 import type { EraView } from '../../../node/views.ts'
-import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { amount, escapeText } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 
 /** One era for who reads `status`: where it stands, what runs here, and the fleet. */

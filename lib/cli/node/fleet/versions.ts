@@ -3,7 +3,6 @@ import type { Fleet, Part, Share } from '../../../crowd/sets/fleet.ts'
 import { censusPlatforms } from '../../../rollout/say/census.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import { toName } from '../../../trust/names.ts'
-import { amount, escapeText, table } from '../../frame/text.ts'
 import type { Around } from '../around.ts'
 
 /** A share with a name people know; shares and their 95 % half widths in ppm. */
@@ -69,37 +68,4 @@ function releaseNamed({ name }: Part, believed: Believed): Pick<NamedPart, 'name
   const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
   if (known === undefined) return { name: `not admitted here (${name})` }
   return { name: known.body.label, release: toName(known.id) }
-}
-
-/** The same for a person. */
-export function fleetLines(view: FleetView): readonly string[] {
-  const { nodes, errorNodes, sampled, before } = view
-  if (sampled === 0) return ['no census yet: nodes tell once an hour what they run']
-  const size = errorNodes === 0 ? amount(nodes, 'node') : `${nodes} ± ${errorNodes} nodes`
-  const earlier = before === 0 ? '' : `, ${before} in the hours before`
-  const how = errorNodes === 0 ? 'all counted' : `from a sample of ${sampled}`
-  const rows = [
-    ...rowsOf('release', view.versions),
-    ...rowsOf('platform', view.platforms),
-    ...rowsOf('protocol', view.protocols),
-    ...rowsOf('era', view.eras),
-    ...rowsOf('waits', view.waits)
-  ]
-  const head = ['', '', 'nodes', 'by weight']
-  return [`${size}, ${how}${earlier}`, ...table([head, ...rows])]
-}
-
-function rowsOf(what: string, parts: readonly NamedPart[]): readonly (readonly string[])[] {
-  return parts.map(({ name, release, byCount, byWeight }, at) => {
-    const id = release === undefined ? '' : `  ${release.slice(0, 8)}`
-    return [at === 0 ? what : '', `${escapeText(name)}${id}`, percent(byCount), percent(byWeight)]
-  })
-}
-
-function percent({ ppm, errorPpm }: Share): string {
-  return errorPpm === 0 ? `${tenths(ppm)} %` : `${tenths(ppm)} ± ${tenths(errorPpm)} %`
-}
-
-function tenths(ppm: number): string {
-  return (ppm / 10_000).toFixed(1)
 }

@@ -5,7 +5,7 @@ import { AppLogReader } from '../../../host/diagnostics/log-reader.ts'
 import { realDisk } from '../../../host/disk.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { homeOf } from '../home.ts'
-import { printable } from '../words/failures.ts'
+import { printable } from '../failure-details.ts'
 
 const pollMs = 200
 const defaultLines = 100

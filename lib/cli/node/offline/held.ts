@@ -1,9 +1,6 @@
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import type { Artifact, CoreRef } from '../../../records/authority/release.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
-import { formatSize } from '../../../base/units.ts'
-import type { Value } from '../../frame/output.ts'
-import { escapeText } from '../../frame/text.ts'
 
 /** Bytes of one tree of a release that are whole in what was judged. */
 export interface Held {
@@ -27,15 +24,4 @@ export function heldBy(believed: Believed | null, cores: readonly CoreRef[]): re
   return (believed?.releases ?? []).flatMap(({ id, body }) =>
     body.artifacts.flatMap(heldOf).map((one) => ({ release: id, label: body.label, ...one }))
   )
-}
-
-export function heldLines(all: readonly Held[]): readonly string[] {
-  return all.map(({ label, platform, bytes, hasPatches }) => {
-    const what = hasPatches ? 'tree and patches' : 'tree'
-    return `holds "${escapeText(label)}" for ${platform}: ${what}, ${formatSize(bytes)}`
-  })
-}
-
-export function heldData(all: readonly Held[]): Value {
-  return all.map((one) => ({ ...one }))
 }

@@ -1,15 +1,17 @@
 import { resolve } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
+import { formatSize } from '../../../base/units.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import { believeNothing } from '../../../trust/belief/settle.ts'
 import { formatJoin, parseJoin } from '../../../trust/join.ts'
 import type { Output, Value } from '../../frame/output.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
-import { amount, escapeText, formatTime, table } from '../../frame/text.ts'
+import { amount, escapeText, table } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 import { homeOf } from '../home.ts'
 import { readBelief } from './belief.ts'
-import { heldBy, heldData, heldLines, type Held } from './held.ts'
+import { heldBy, type Held } from './held.ts'
 import { judgePapers, type Judged } from './judge.ts'
 import { readPapers } from './papers.ts'
 import type { Row } from './row.ts'
@@ -138,4 +140,15 @@ async function verifyTree(context: Context, disk: Disk, path: string): Promise<O
   })
   out.result('tree', data, lines)
   return { data }
+}
+
+function heldLines(all: readonly Held[]): readonly string[] {
+  return all.map(({ label, platform, bytes, hasPatches }) => {
+    const what = hasPatches ? 'tree and patches' : 'tree'
+    return `holds "${escapeText(label)}" for ${platform}: ${what}, ${formatSize(bytes)}`
+  })
+}
+
+function heldData(all: readonly Held[]): Value {
+  return all.map((one) => ({ ...one }))
 }

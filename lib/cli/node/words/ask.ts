@@ -4,7 +4,8 @@ import type { Context, Outcome } from '../../frame/program.ts'
 import { escapeText } from '../../frame/text.ts'
 import { sentenceOf } from './alarms.ts'
 import { controlSocket } from '../home.ts'
-import { statusLines, type NodeStatus } from '../views.ts'
+import { statusLines } from '../views.ts'
+import type { NodeStatus } from '../node-status.ts'
 import type { NodeWhy } from './why.ts'
 
 /** `ota-node status`: ends with the code of the worst state. */

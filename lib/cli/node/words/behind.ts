@@ -1,4 +1,5 @@
-import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { amount, escapeText } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 import type { BehindView } from '../fleet/behind.ts'
 
 /** What the fleet runs that this node does not, and how to get it. */

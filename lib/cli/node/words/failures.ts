@@ -1,24 +1,6 @@
-import { stripVTControlCharacters } from 'node:util'
 import type { Failure } from '../../../host/diagnostics/failures.ts'
-import { escapeText, formatTime } from '../../frame/text.ts'
-
-/** Enough for an error message followed by its stack trace. */
-const outputLinesMax = 30
-
-/** One line of app output without colours or other terminal controls. */
-export function printable(line: string): string {
-  const plain = stripVTControlCharacters(line).trimEnd().replaceAll('\t', '  ')
-  return plain.replaceAll(/[\p{Cc}\p{Cf}]/gu, escapeText)
-}
-
-/** A probe's answer and the last lines of output. */
-export function detailLines({ probe, output }: Pick<Failure, 'probe' | 'output'>): string[] {
-  const lines = output.split('\n').filter((line) => line.trim() !== '')
-  return [
-    ...(probe === null ? [] : [`probe: ${printable(probe)}`]),
-    ...lines.slice(-outputLinesMax).map((line) => `| ${printable(line)}`)
-  ]
-}
+import { formatTime } from '../../../host/date-time.ts'
+import { detailLines, printable } from '../failure-details.ts'
 
 /** Table rows for `status` and `why`. */
 export function failureRows(failures: readonly Failure[] = []): (readonly [string, string])[] {

@@ -1,6 +1,6 @@
 import { OtaError } from '../../../base/errors.ts'
 import type { Command, Context, Outcome } from '../../frame/program.ts'
-import { parseMoment } from '../../frame/units.ts'
+import { parseMoment } from '../../../host/date-time.ts'
 import { looks } from '../looks/index.ts'
 
 /** Commands that ask the daemon of a home, or give it an operator's word. */
