@@ -3,6 +3,7 @@ import { mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
+import { dropInWarnings } from '../../lib/cli/node/config/layers.ts'
 import { lineOf, linesOf } from '../../lib/cli/node/config/lines.ts'
 import { localApp } from '../../lib/cli/node/config/local.ts'
 import { judgeConfig, readConfig } from '../../lib/cli/node/config/read.ts'
@@ -204,4 +205,18 @@ test('a line is found in tables, lists of tables and inline', (t) => {
   const lines = linesOf('a = 1\n[b."c"]\n# d = 2\nd = 3\n[[e]]\nf = 1\n[[e]]\nf = 2\n')
   const of = (path: string) => lineOf(lines, path)
   t.alike(['a', 'b.c.d', 'e.0.f', 'e.1.f', 'e.1', 'b.c.x.y', 'z'].map(of), [1, 4, 6, 8, 7, 2, null])
+})
+
+test('a misnamed drop-in gets a warning, but a backup file does not', async (t) => {
+  const file = await fileOf(t, '')
+  t.alike(await dropInWarnings(file), [])
+  await mkdir(`${file}.d`)
+  const misnamed = ['1-a.toml', '10-a.conf', 'local.toml']
+  for (const name of [...misnamed, '10-a.toml', '10-a.toml~', '10-a.toml.bak', '.keep']) {
+    await writeFile(join(`${file}.d`, name), '')
+  }
+  t.alike(
+    await dropInWarnings(file),
+    misnamed.map((name) => `${file}.d/${name} is ignored: drop-ins must be named NN-NAME.toml`)
+  )
 })

@@ -338,3 +338,11 @@ test('a pin, a skip, labels and a hold with its end are shown', (t) => {
   t.ok(row(view, 'state')?.startsWith('idle, held by the operator until 2025-10-10 '))
   t.ok(row(view, 'state')?.endsWith(': fair\\u{7}'))
 })
+
+test('status reports a shadow without a verdict as skipped or inconclusive', (t) => {
+  const view = { ...fresh, rehearsal: { shadow: 'unavailable', phoneHome: 'off' } }
+  t.is(row(view, 'rehearsal'), 'shadow skipped, phone-home off')
+  const shadow = ['shadow inconclusive, phone-home off']
+  const machine = { user: null, overridden: false, limits: null, params: null, shadow }
+  t.is(row({ ...view, machine }, 'rehearsal'), 'shadow inconclusive, phone-home off')
+})

@@ -10,6 +10,7 @@ const told: Readonly<Record<string, (facts: Facts) => string>> = {
   ready: ({ address }) => (address === '' ? 'ready' : `ready, reached at ${address}`),
   listening: ({ name, address }) => `"${name}" of the app is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
+  'drop-in-ignored': ({ text }) => `warning: ${text}`,
   edge: ({ edge, state, release }) => `${short(release)} ${edgeText(Number(edge)) ?? state}`,
   built: ({ release, commit }) => `${short(release)} was built here, from commit ${short(commit)}`,
   'not-built': ({ release, message }) =>

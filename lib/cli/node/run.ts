@@ -9,7 +9,7 @@ import { hasOwn } from './config/own.ts'
 import { readConfig, type Configured } from './config/read.ts'
 import { VERSION } from '../version.ts'
 import { configFileOf, homeOf } from './home.ts'
-import type { Layer } from './config/layers.ts'
+import { dropInWarnings, type Layer } from './config/layers.ts'
 import type { NodeConfig } from './config/schema.ts'
 import type { LaunchConfig } from '../../host/launcher/config.ts'
 
@@ -59,6 +59,7 @@ export async function run(context: Context): Promise<Outcome> {
   const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
   const words = [script, 'daemon', ...daemonWords(context, home)]
   const log = await logOf(context)
+  await logIgnoredDropIns(context, log)
   const program = [process.execPath, ...daemonFlags, ...words]
   const { user, addresses } = await launched(config, home)
   const own = hasOwn(config) ? { script, version: VERSION } : null
@@ -117,8 +118,10 @@ export async function seed(context: Context): Promise<Outcome> {
   const { config } = await configured(context)
   const { runSeeder } = await import('./seed.ts')
   const { signal, out } = context
+  const log = await logOf(context)
+  await logIgnoredDropIns(context, log)
   await runSeeder(homeOf(context), config, {
-    log: await logOf(context),
+    log,
     signal,
     onOpen: (address) =>
       out.result('address', { address }, `seeding at ${address ?? 'no address yet'}`)
@@ -137,4 +140,9 @@ async function logOf({ terminal, out }: Context): Promise<Log> {
   return (event: string, facts: object = {}): void => {
     terminal.stderr.write(`${JSON.stringify({ ts: clock.wallMs(), event, ...facts })}\n`)
   }
+}
+
+async function logIgnoredDropIns(context: Context, log: Log): Promise<void> {
+  const warnings = await dropInWarnings(configFileOf(context).file)
+  for (const text of warnings) log('drop-in-ignored', { text })
 }

@@ -35,7 +35,10 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   }
   if (view.rehearsal !== null) {
     const { shadow, phoneHome } = view.rehearsal
-    rows.push(['rehearsal', `shadow ${shadow}, phone-home ${phoneHome}`])
+    // The verdict is `unavailable` in both cases; only the report tells them apart.
+    const inconclusive = view.machine?.shadow[0]?.startsWith('shadow inconclusive') === true
+    const outcome = shadow !== 'unavailable' ? shadow : inconclusive ? 'inconclusive' : 'skipped'
+    rows.push(['rehearsal', `shadow ${outcome}, phone-home ${phoneHome}`])
   }
   if (view.app !== null) {
     rows.push(['app', appText(view.app)])

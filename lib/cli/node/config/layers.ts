@@ -42,9 +42,21 @@ export async function readFiles(
   return { sources, broken }
 }
 
+const dropInName = /^\d\d-.*\.toml$/
+const hiddenOrBackup = /^[.#]|~$|\.(?:bak|old|orig|disabled|dpkg-\w+|rpm\w+)$/
+
+/** One warning for each file in `FILE.d` that is not read because of its name. */
+export async function dropInWarnings(file: string): Promise<readonly string[]> {
+  const names = await missingAs<string[]>([], () => readdir(`${file}.d`))
+  return names
+    .filter((name) => !dropInName.test(name) && !hiddenOrBackup.test(name))
+    .toSorted()
+    .map((name) => `${join(`${file}.d`, name)} is ignored: drop-ins must be named NN-NAME.toml`)
+}
+
 async function listDropIns(folder: string): Promise<string[]> {
   const names = await missingAs([], () => readdir(folder))
-  return names.filter((name) => /^\d\d-.*\.toml$/.test(name)).toSorted()
+  return names.filter((name) => dropInName.test(name)).toSorted()
 }
 
 async function readBytes(path: string): Promise<Bytes | null> {

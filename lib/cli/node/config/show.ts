@@ -2,6 +2,7 @@ import { withoutLogin } from '../../../records/mirror-place.ts'
 import { formatDuration } from '../../frame/units.ts'
 import type { Context, Outcome } from '../../frame/program.ts'
 import { configFileOf } from '../home.ts'
+import { dropInWarnings } from './layers.ts'
 import { faultText, judgeConfig, originOf, readConfig, type Fault } from './read.ts'
 import type { NodeConfig } from './schema.ts'
 import { windowText } from './values.ts'
@@ -9,6 +10,7 @@ import { windowText } from './values.ts'
 /** `ota-node config show`. */
 export async function show(context: Context): Promise<Outcome> {
   const { file, named } = configFileOf(context)
+  for (const warning of await dropInWarnings(file)) context.out.warn(warning)
   const from = { file, named, env: context.terminal.env, flags: {} }
   const { config: values, origins } = await readConfig(from)
   for (const [key, value] of flat(masked(values))) {
@@ -42,6 +44,7 @@ function windowsText({ policy }: NodeConfig): string {
 /** `ota-node config check`. */
 export async function check(context: Context): Promise<Outcome> {
   const { file, named } = configFileOf(context)
+  for (const warning of await dropInWarnings(file)) context.out.warn(warning)
   const { found, faults } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
   for (const fault of faults) tell(context, fault)
   if (faults.length === 0) {

@@ -6,6 +6,7 @@ import { SourceBuilder } from '../../../host/source/builder.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { callDaemon } from '../../../control/client.ts'
 import type { Context } from '../../frame/program.ts'
+import { dropInWarnings } from '../config/layers.ts'
 import { faultText, judgeConfig } from '../config/read.ts'
 import { configFileOf, controlSocket, homeOf } from '../home.ts'
 import type { NodeStatus } from '../node-status.ts'
@@ -38,7 +39,10 @@ export async function examineAll(context: Context): Promise<readonly Finding[]> 
   const { status, feeds } = await asked(context)
   const believed = (await readBelief(disk, home))?.believed ?? null
   const network = judgeNetwork({ nowMs: Date.now(), status, feeds, believed, config })
-  return [sound, ...machine, ...jailed, ...builds, ...network]
+  const ignored = (await dropInWarnings(file)).map((text) =>
+    finding('config', 'warn', text, 'rename or remove the file')
+  )
+  return [sound, ...ignored, ...machine, ...jailed, ...builds, ...network]
 }
 
 /** Whether what `[policy] build` asks for can be done here. */
