@@ -1,16 +1,12 @@
-/**
- * The two programs: flags, configuration, tables, hints and exit numbers, and the only place where
- * real things are made and handed over. What a command does is said in other rooms. Each program is
- * loaded when it is called, so that one does not pay for the other.
- */
+/** Entry points of the two programs. Each is imported on demand so that neither loads the other. */
 
-/** Runs `ota-publish` on this process and ends it with the command's number. */
+/** Runs `ota-publish` and exits with the command's exit code. */
 export async function otaPublish(): Promise<void> {
   const { publishMain } = await import('./publish/main.ts')
   await publishMain()
 }
 
-/** Runs `ota-node` on this process and ends it with the command's number. */
+/** Runs `ota-node` and exits with the command's exit code. */
 export async function otaNode(): Promise<void> {
   const { nodeMain } = await import('./node/main.ts')
   await nodeMain()

@@ -1,2 +1,2 @@
-/** Version of both programs; `test/public.test.ts` holds it equal to package.json. */
+/** The package version. A test checks that it matches package.json. */
 export const VERSION = '0.2.0'

@@ -3,26 +3,26 @@ import { OtaError } from '../base/errors.ts'
 import { escapeText } from '../cli/frame/text.ts'
 import { toName } from './names.ts'
 
-const PREFIX_LEAST = 6
+const MIN_PREFIX_LENGTH = 6
 
 /**
- * The one candidate whose z32 name begins with `text`; a prefix needs six characters. Throws
- * `USAGE` when none or several match, and names `what` (for example "release").
+ * Finds the candidate whose z-base-32 id starts with `text` (six characters or more). Throws
+ * `USAGE` unless exactly one matches. `kind`, such as "release", is used in errors.
  */
-export function findByName(text: string, candidates: readonly Bytes[], what: string): Bytes {
+export function findByName(text: string, candidates: readonly Bytes[], kind: string): Bytes {
   const names = new Map(candidates.map((bytes) => [toName(bytes), bytes] as const))
   const exact = names.get(text)
   if (exact !== undefined) return exact
-  if (text.length < PREFIX_LEAST) {
-    throw new OtaError('USAGE', `"${text}" is too short for the id of a ${what}`, {
-      hint: `give at least ${PREFIX_LEAST} characters`
+  if (text.length < MIN_PREFIX_LENGTH) {
+    throw new OtaError('USAGE', `"${text}" is too short for the id of a ${kind}`, {
+      hint: `give at least ${MIN_PREFIX_LENGTH} characters`
     })
   }
   const matches = [...names].filter(([name]) => name.startsWith(text))
   const first = matches[0]
-  if (first === undefined) throw new OtaError('USAGE', `no ${what} "${escapeText(text)}" is known`)
+  if (first === undefined) throw new OtaError('USAGE', `no ${kind} "${escapeText(text)}" is known`)
   if (matches.length > 1) {
-    throw new OtaError('USAGE', `"${text}" names ${matches.length} of a ${what}`, {
+    throw new OtaError('USAGE', `${kind} id "${text}" is ambiguous: ${matches.length} matches`, {
       hint: 'give more characters of the id'
     })
   }

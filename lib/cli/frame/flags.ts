@@ -1,3 +1,4 @@
+/** Flag parsing on top of `util.parseArgs`, with typed accessors and usage errors. */
 import { parseArgs, type ParseArgsConfig } from 'node:util'
 import { assert } from '../../base/assert.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -30,13 +31,13 @@ export const COMMON: FlagTable = {
 
 type Values = Readonly<Record<string, unknown>>
 
-/** The flags of one call. Asking for a flag the command does not declare is our own fault. */
+/** The parsed flags of one invocation. Reading an undeclared flag is a programming error. */
 export class Flags {
   readonly #table: FlagTable
   readonly #values: Values
   readonly #help: string
 
-  /** `help` is said where a flag is missing. */
+  /** `help` is the hint shown when a required flag is missing. */
   constructor(table: FlagTable, values: Values, help: string) {
     this.#table = table
     this.#values = values
@@ -52,7 +53,7 @@ export class Flags {
     return typeof value === 'string' ? value : null
   }
 
-  /** The value of a flag that must be there; `USAGE` names it. */
+  /** Returns the value of a required flag, or throws `USAGE`. */
   need(name: string): string {
     const value = this.text(name)
     if (value !== null) return value
@@ -81,13 +82,13 @@ export class Flags {
     return text === null ? null : parseCount(text, `--${name}`, { min, max })
   }
 
-  /** One of `words`, or null when the flag is not given. */
-  choice<T extends string>(name: string, words: readonly T[]): T | null {
+  /** Returns one of `choices`, or null if the flag is absent. */
+  choice<T extends string>(name: string, choices: readonly T[]): T | null {
     const text = this.text(name)
     if (text === null) return null
-    const found = words.find((word) => word === text)
+    const found = choices.find((arg) => arg === text)
     if (found !== undefined) return found
-    throw new OtaError('USAGE', `--${name} is one of ${words.join(', ')}, got "${text}"`)
+    throw new OtaError('USAGE', `--${name} must be one of ${choices.join(', ')}, got "${text}"`)
   }
 
   #value(name: string): unknown {
@@ -99,37 +100,37 @@ export class Flags {
 export interface Parsed {
   readonly flags: Flags
   readonly args: readonly string[]
-  /** What stood behind a bare `--`; null without one. */
+  /** The arguments after `--`, or null if there is no `--`. */
   readonly rest: readonly string[] | null
 }
 
 /**
- * Splits the words of one command. Throws `USAGE`, for an unknown flag with "did you mean", else
- * with `help`, which says where the flags are explained.
+ * Parses the arguments of one command. Throws `USAGE` with a suggestion for a misspelled flag, and
+ * with `help` as the hint otherwise.
  */
-export function parseFlags(words: readonly string[], table: FlagTable, help: string): Parsed {
+export function parseFlags(argv: readonly string[], table: FlagTable, help: string): Parsed {
   const all: FlagTable = { ...COMMON, ...table }
-  const terminator = words.indexOf('--')
-  const own = terminator < 0 ? words : words.slice(0, terminator)
-  const rest = terminator < 0 ? null : words.slice(terminator + 1)
+  const terminator = argv.indexOf('--')
+  const beforeTerminator = terminator < 0 ? argv : argv.slice(0, terminator)
+  const rest = terminator < 0 ? null : argv.slice(terminator + 1)
   try {
     const parsed = parseArgs({
-      args: [...own],
-      options: optionsOf(all),
+      args: [...beforeTerminator],
+      options: toParseOptions(all),
       strict: true,
       allowPositionals: true
     })
     return {
-      flags: new Flags(all, onceOnly(own, all, parsed.values), help),
+      flags: new Flags(all, rejectRepeats(beforeTerminator, all, parsed.values), help),
       args: parsed.positionals,
       rest
     }
   } catch (cause) {
-    throw misuse(cause, { words: own, table: all, help })
+    throw toUsageError(cause, { words: beforeTerminator, table: all, help })
   }
 }
 
-function optionsOf(table: FlagTable): NonNullable<ParseArgsConfig['options']> {
+function toParseOptions(table: FlagTable): NonNullable<ParseArgsConfig['options']> {
   const options: NonNullable<ParseArgsConfig['options']> = {}
   for (const [name, spec] of Object.entries(table)) {
     options[name] = {
@@ -141,26 +142,26 @@ function optionsOf(table: FlagTable): NonNullable<ParseArgsConfig['options']> {
   return options
 }
 
-/** A `text` flag given twice is a mistake we will not resolve by taking the last. */
-function onceOnly(words: readonly string[], table: FlagTable, values: Values): Values {
+/** Rejects a repeated `text` flag; `parseArgs` would silently keep the last value. */
+function rejectRepeats(argv: readonly string[], table: FlagTable, values: Values): Values {
   for (const [name, spec] of Object.entries(table)) {
     if (spec.type !== 'text') continue
-    const given = words.filter((word) => word === `--${name}` || word.startsWith(`--${name}=`))
-    if (given.length > 1) throw new OtaError('USAGE', `--${name} is given ${given.length} times`)
+    const occurrences = argv.filter((arg) => arg === `--${name}` || arg.startsWith(`--${name}=`))
+    if (occurrences.length > 1) throw new OtaError('USAGE', `--${name} is given ${occurrences.length} times`)
   }
   return values
 }
 
-interface Typed {
+interface ParseInput {
   readonly words: readonly string[]
   readonly table: FlagTable
   readonly help: string
 }
 
-function misuse(cause: unknown, typed: Typed): unknown {
-  const { table, help: hint } = typed
+function toUsageError(cause: unknown, input: ParseInput): unknown {
+  const { table, help: hint } = input
   if (!(cause instanceof TypeError) || !('code' in cause)) return cause
-  if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') return unknownFlag(cause, typed)
+  if (cause.code === 'ERR_PARSE_ARGS_UNKNOWN_OPTION') return unknownFlag(cause, input)
   if (cause.code !== 'ERR_PARSE_ARGS_INVALID_OPTION_VALUE') return cause
   const name = /--([a-z-]+)/.exec(cause.message)?.[1] ?? ''
   const message =
@@ -168,12 +169,12 @@ function misuse(cause: unknown, typed: Typed): unknown {
   return new OtaError('USAGE', message, { hint, cause })
 }
 
-function unknownFlag(cause: Error, { words, table, help }: Typed): OtaError {
-  const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? words.join(' ')
-  const near = suggest(
+function unknownFlag(cause: Error, { words: argv, table, help }: ParseInput): OtaError {
+  const flag = /'(--?[^' ]*)/.exec(cause.message)?.[1] ?? argv.join(' ')
+  const suggestion = suggest(
     flag,
     Object.keys(table).map((name) => `--${name}`)
   )
-  const hint = near === null ? help : `did you mean ${near}?`
+  const hint = suggestion === null ? help : `did you mean ${suggestion}?`
   return new OtaError('USAGE', `unknown flag ${flag}`, { hint, cause })
 }

@@ -1,57 +1,59 @@
-/** Flags that say which home a command is about. */
-const places = ['--home', '--config'] as const
+/** Builds the command lines shown in hints, so that they can be pasted into a shell. */
+
+/** Flags that select the home. */
+const homeFlagNames = ['--home', '--config'] as const
 
 /**
- * What `argv` says of the home, as it has to be typed again: ` --home /srv/demo`, or "". Only the
- * words of this machine's operator are repeated; what others are to type is about their own.
+ * Returns the home flags in `argv` as shell text, such as ` --home /srv/demo`, or "". Use it only
+ * in hints for the local operator: other machines have other paths.
  */
 export function placeTyped(argv: readonly string[]): string {
   const end = argv.indexOf('--')
-  const words = end < 0 ? argv : argv.slice(0, end)
-  return places
+  const args = end < 0 ? argv : argv.slice(0, end)
+  return homeFlagNames
     .map((flag) => {
-      const at = words.indexOf(flag)
-      const joined = words.find((word) => word.startsWith(`${flag}=`))?.slice(flag.length + 1)
-      const value = at < 0 ? joined : words[at + 1]
-      return value === undefined ? '' : ` ${flag} ${quoted(value)}`
+      const index = args.indexOf(flag)
+      const joined = args.find((arg) => arg.startsWith(`${flag}=`))?.slice(flag.length + 1)
+      const value = index < 0 ? joined : args[index + 1]
+      return value === undefined ? '' : ` ${flag} ${shellQuote(value)}`
     })
     .join('')
 }
 
 /**
- * `text` with `place` behind the name of each command of `program` in it, in place of `--home DIR`.
- * One that names a folder already is left as it is.
+ * Inserts `place` after each command of `program` in `text`, replacing a `--home DIR` placeholder.
+ * Commands that already name an absolute home are left unchanged.
  */
 export function hinted(
   text: string,
   { program, names, place }: { program: string; names: readonly string[]; place: string }
 ): string {
   const longest = names.toSorted((a, b) => b.length - a.length).join('|')
-  const named = `\\b(${program} (?:${longest}))(?![\\w-])`
-  const command = new RegExp(`${named}(?! --home /)( --home DIR)?`, 'g')
-  return text.replace(command, (_, called: string) => `${called}${place}`)
+  const pattern = `\\b(${program} (?:${longest}))(?![\\w-])`
+  const command = new RegExp(`${pattern}(?! --home /)( --home DIR)?`, 'g')
+  return text.replace(command, (_, invocation: string) => `${invocation}${place}`)
 }
 
-/** `words` without some flags (`--home`) and the value behind each. */
+/** Removes the given flags and their values from `args`. */
 export function withoutFlags(
-  words: readonly string[],
+  args: readonly string[],
   flags: readonly string[]
 ): readonly string[] {
-  const kept: string[] = []
-  for (let at = 0; at < words.length; at++) {
-    const word = words[at] ?? ''
-    const flag = flags.find((one) => word === one || word.startsWith(`${one}=`))
-    if (flag === undefined) kept.push(word)
-    else if (word === flag) at++
+  const remaining: string[] = []
+  for (let index = 0; index < args.length; index++) {
+    const arg = args[index] ?? ''
+    const flag = flags.find((name) => arg === name || arg.startsWith(`${name}=`))
+    if (flag === undefined) remaining.push(arg)
+    else if (arg === flag) index++
   }
-  return kept
+  return remaining
 }
 
-/** Words as a person types them in a shell. */
-export function typed(words: readonly string[]): string {
-  return words.map(quoted).join(' ')
+/** Joins arguments into a shell command line. */
+export function typed(args: readonly string[]): string {
+  return args.map(shellQuote).join(' ')
 }
 
-function quoted(word: string): string {
-  return /^[\w./:@%+=,-]+$/.test(word) ? word : `'${word.replaceAll("'", "'\\''")}'`
+function shellQuote(arg: string): string {
+  return /^[\w./:@%+=,-]+$/.test(arg) ? arg : `'${arg.replaceAll("'", "'\\''")}'`
 }

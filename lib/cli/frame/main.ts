@@ -1,9 +1,9 @@
 import { Console } from 'node:console'
 import { runProgram, type Program } from './program.ts'
 
-/** How long a command may take to close after a signal before the process is ended for it. */
+/** Time a command gets to shut down after a signal before the process exits. */
 const GRACE_MS = 10_000
-const HOLD_MS = 60_000
+const KEEP_ALIVE_MS = 60_000
 
 export interface MainOptions {
   /** Milliseconds; longer for a daemon that drains connections. */
@@ -11,12 +11,12 @@ export interface MainOptions {
 }
 
 /**
- * Runs a program on this process: its arguments, streams and signals. The first SIGINT or SIGTERM
- * aborts `context.signal` and lets the command close what it opened; a second one, or the end of
- * `graceMs`, ends the process at once with the same number (130 or 143).
+ * Runs a program with this process's arguments, streams and signals. The first SIGINT or SIGTERM
+ * aborts `context.signal` so that the command can clean up. A second signal, or the end of
+ * `graceMs`, exits immediately with the same code (130 or 143).
  */
 export async function runMain(program: Program, options: MainOptions = {}): Promise<void> {
-  // hypercore prints conflicts with console.log; a stdout that promises JSON must not carry them
+  // hypercore reports conflicts with console.log, which would corrupt JSON on stdout.
   globalThis.console = new Console({ stdout: process.stderr, stderr: process.stderr })
   const stop = new AbortController()
   const onSignal = (name: 'SIGINT' | 'SIGTERM'): void => {
@@ -27,10 +27,10 @@ export async function runMain(program: Program, options: MainOptions = {}): Prom
   }
   process.on('SIGINT', onSignal)
   process.on('SIGTERM', onSignal)
-  process.stdout.on('error', onClosedPipe)
-  process.stderr.on('error', onLostWords)
-  // timers of a clock do not hold a process; a command that only waits must not end by that
-  const alive = setInterval(() => undefined, HOLD_MS)
+  process.stdout.on('error', onStdoutError)
+  process.stderr.on('error', onStderrError)
+  // Clock timers are unref'd, so a command that is only waiting needs this to stay alive.
+  const keepAlive = setInterval(() => undefined, KEEP_ALIVE_MS)
   const code = await runProgram(program, {
     argv: process.argv.slice(2),
     env: process.env,
@@ -39,18 +39,18 @@ export async function runMain(program: Program, options: MainOptions = {}): Prom
     stderr: process.stderr,
     signal: stop.signal
   })
-  clearInterval(alive)
+  clearInterval(keepAlive)
   process.exitCode = code
-  // What is written reaches the pipe first; a timer left by a peer must not hold the process.
+  // Flush stdout, then exit even if a peer connection left a timer running.
   process.stdout.write('', () => process.exit(code))
 }
 
-/** What cannot be said is lost: a full disk below a log must not end a node and its app. */
-function onLostWords(error: NodeJS.ErrnoException): void {
+/** Ignores write errors: a full log disk must not stop the node and its app. */
+function onStderrError(error: NodeJS.ErrnoException): void {
   if (error.syscall === undefined) throw error
 }
 
-/** The reader of a pipe may leave early (`| head -n 1`): that is no failure of ours. */
-function onClosedPipe(error: NodeJS.ErrnoException): void {
+/** Ignores a reader that closes the pipe early, as `| head -n 1` does. */
+function onStdoutError(error: NodeJS.ErrnoException): void {
   if (error.code !== 'EPIPE') throw error
 }

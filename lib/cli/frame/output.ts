@@ -1,7 +1,7 @@
 import type { Bytes } from '../../base/bytes.ts'
 import { toName, toShortName } from '../../trust/names.ts'
 
-/** What goes into `data` of an NDJSON line; bytes become whole z32 names. */
+/** The `data` of an NDJSON line. Bytes are written as z-base-32. */
 export type Value =
   | null
   | boolean
@@ -11,7 +11,7 @@ export type Value =
   | readonly Value[]
   | { readonly [key: string]: Value | undefined }
 
-/** The two streams a program writes to. */
+/** The part of stdout or stderr that the CLI uses. */
 export interface Sink {
   write(text: string): unknown
   once?(event: 'error', listener: () => void): unknown
@@ -28,7 +28,7 @@ export interface OutputOptions {
   readonly verbose: boolean
   /** False with `--no-progress`. */
   readonly progress: boolean
-  /** Makes a hint typeable from here; left out: hints are said as they are. */
+  /** Adds the current home flags to the commands in a hint. */
   readonly hinted?: (text: string) => string
 }
 
@@ -45,8 +45,8 @@ export interface Final {
 const FRAME_MS = 250
 
 /**
- * Where a command speaks. Results go to stdout, everything said to a person on the way to stderr;
- * with `--json` stdout carries NDJSON only, one `{"tag","data"}` per line and `final` last.
+ * A command's output. Results go to stdout, diagnostics and progress to stderr. With `--json`,
+ * stdout carries only NDJSON: one `{"tag","data"}` per line, ending with `final`.
  */
 export class Output {
   readonly #out: Sink
@@ -62,21 +62,21 @@ export class Output {
     this.options = options
   }
 
-  /** One result: `text` for people, `{tag, data}` with `--json`. Null text: machines only. */
+  /** Prints `text`, or `{tag, data}` with `--json`. Pass null text for a JSON-only result. */
   result(tag: string, data: Value, text: string | readonly string[] | null): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag, data })}\n`)
     else if (text !== null) for (const line of asLines(text)) this.#out.write(`${line}\n`)
   }
 
-  /** A sentence on the way, on stderr; silent with `--quiet` and `--json`. */
+  /** Prints information to stderr, unless `--quiet` or `--json` is set. */
   note(text: string): void {
     if (this.options.quiet || this.options.json) return
     this.clear()
     this.#err.write(`${text}\n`)
   }
 
-  /** Something a person must not miss: stderr, also with `--quiet`; a line `warning` in JSON. */
+  /** Prints to stderr even with `--quiet`, and adds a `warning` line with `--json`. */
   warn(text: string): void {
     this.clear()
     if (this.options.json) this.#out.write(`${stringify({ tag: 'warning', data: { text } })}\n`)
@@ -91,8 +91,8 @@ export class Output {
   }
 
   /**
-   * Where a long wait is: one self-overwriting line on a terminal, 4 per second at most; elsewhere
-   * one plain line when `phase` changes.
+   * Shows progress. A terminal gets one line, redrawn at most four times a second; other streams
+   * get a line whenever `phase` changes.
    */
   progress(phase: string, text: string): void {
     const { quiet, json, progress } = this.options
@@ -116,20 +116,20 @@ export class Output {
     this.#lineShown = false
   }
 
-  /** An id for a sentence: eight characters, whole with `--long`. */
+  /** Formats an id: eight characters, or in full with `--long`. */
   id(bytes: Bytes): string {
     return this.options.long ? toName(bytes) : toShortName(bytes)
   }
 
-  /** A text that names commands, with the home that this one was given. */
+  /** Adds the current home flags to the commands in `text`. */
   typed(text: string): string {
     return this.options.hinted?.(text) ?? text
   }
 
   /** Ends the command: the error and its hint on stderr, and the `final` line with `--json`. */
-  end(ended: Final): void {
+  end(result: Final): void {
     this.clear()
-    const final = { ...ended, hint: ended.hint === null ? null : this.typed(ended.hint) }
+    const final = { ...result, hint: result.hint === null ? null : this.typed(result.hint) }
     const { program, json } = this.options
     if (final.code !== null && final.message !== '') {
       this.#err.write(`${program}: error: ${final.message}\n`)
@@ -143,12 +143,12 @@ function asLines(text: string | readonly string[]): readonly string[] {
   return typeof text === 'string' ? [text] : text
 }
 
-/** Bytes become names here, not in a replacer: a Buffer turns itself into an object before that. */
-function plain(value: Value | undefined): unknown {
+/** Encodes bytes up front, because `Buffer.toJSON` would run before a replacer. */
+function toJsonValue(value: Value | undefined): unknown {
   if (value instanceof Uint8Array) return toName(value)
   if (typeof value !== 'object' || value === null) return value
-  if (isList(value)) return value.map(plain)
-  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, plain(item)]))
+  if (isList(value)) return value.map(toJsonValue)
+  return Object.fromEntries(Object.entries(value).map(([key, item]) => [key, toJsonValue(item)]))
 }
 
 function isList(value: object): value is readonly Value[] {
@@ -156,5 +156,5 @@ function isList(value: object): value is readonly Value[] {
 }
 
 function stringify(value: { readonly [key: string]: Value | undefined }): string {
-  return JSON.stringify(plain(value))
+  return JSON.stringify(toJsonValue(value))
 }

@@ -1,3 +1,4 @@
+/** Command dispatch for both programs: finds the command, runs it and reports the result. */
 import { EXIT, type Code } from '../../base/codes.ts'
 import { errorStack, errorMessage, OtaError, isOtaError } from '../../base/errors.ts'
 import { COMMON, parseFlags, type Flags, type FlagTable } from './flags.ts'
@@ -7,7 +8,7 @@ import { Output, type Final, type Sink, type Value } from './output.ts'
 import { askSecret, askYes, type Keyboard } from './prompt.ts'
 import { suggest } from './suggest.ts'
 
-/** What the process hands to a program; tests hand in their own. */
+/** The process environment of a program. Tests supply their own. */
 export interface Terminal {
   readonly argv: readonly string[]
   readonly env: Readonly<Record<string, string | undefined>>
@@ -18,12 +19,12 @@ export interface Terminal {
   readonly signal: AbortSignal
 }
 
-/** What a command gets: its words, where to speak, and when to stop. */
+/** The arguments, output and abort signal passed to a command. */
 export interface Context {
   readonly terminal: Terminal
   readonly flags: Flags
   readonly args: readonly string[]
-  /** Behind a bare `--`; null without one. */
+  /** The arguments after `--`, or null if there is no `--`. */
   readonly rest: readonly string[] | null
   readonly out: Output
   readonly signal: AbortSignal
@@ -35,13 +36,13 @@ export interface Context {
   readonly home: string | null
   /** `--config` as typed, or null. */
   readonly config: string | null
-  /** Asks unless `-y`; `USAGE` without a terminal. */
+  /** Asks for confirmation unless `-y` is set. Throws `USAGE` without a terminal. */
   readonly confirm: (question: string) => Promise<boolean>
-  /** Asks for a secret on the terminal; `USAGE` naming `flag` without one. */
+  /** Prompts for a secret. Without a terminal, throws `USAGE` and suggests `flag`. */
   readonly secret: (question: string, flag: string) => Promise<Uint8Array>
 }
 
-/** How a command ended: facts for `final`, and a code when it failed though nothing threw. */
+/** A command's result. `data` goes into the `final` line; `code` fails without throwing. */
 export interface Outcome {
   readonly data?: Value
   readonly code?: Code
@@ -51,12 +52,12 @@ export interface Outcome {
 export interface Command {
   /** One word or two: `pack`, `keys new`. */
   readonly name: string
-  /** Written by hand: flags and one example. */
+  /** The help page, with flags and an example. */
   readonly usage: string
   readonly flags: FlagTable
-  /** Least and most words beside the flags. */
+  /** The allowed number of positional arguments, and their description for errors. */
   readonly args: { readonly min: number; readonly max: number; readonly what: string }
-  /** Whether `-- WORD...` is taken. */
+  /** Whether arguments after `--` are accepted. */
   readonly rest?: boolean
   readonly run: (context: Context) => Promise<Outcome | void>
 }
@@ -64,55 +65,55 @@ export interface Command {
 export interface Program {
   readonly name: string
   readonly version: string
-  /** Written by hand, fits a screen, ends in an example. */
+  /** The top-level help page. */
   readonly usage: string
   readonly commands: readonly Command[]
-  /** Other names: `rollout status` → words of a command. */
+  /** Maps an alias such as `rollout status` to the arguments it expands to. */
   readonly aliases?: Readonly<Record<string, readonly string[]>>
-  /** Its hints are for whoever typed the command, about the same home. */
+  /** Whether hints repeat the `--home` and `--config` of the invocation. */
   readonly hasHomes?: boolean
 }
 
 const INTERRUPTED = 130
 const TERMINATED = 143
-/** Of a terminal that does not say, as of a pipe. */
-const COLUMNS = 80
+/** Used when the stream reports no width, as with a pipe. */
+const DEFAULT_COLUMNS = 80
 /** Longer lines are hard to read. */
-const COLUMNS_MOST = 100
+const MAX_COLUMNS = 100
 
-/** Runs one command line and returns the exit number. Never throws for what a user can do. */
+/** Runs one command line and returns the exit code. User errors are reported, not thrown. */
 export async function runProgram(program: Program, terminal: Terminal): Promise<number> {
-  const out = outputOf(program, terminal)
+  const out = createOutput(program, terminal)
   try {
-    const call = resolve(program, terminal.argv)
-    if (call.tag === 'help') {
-      out.result('usage', { text: call.text }, paged(terminal.stdout, call.text))
+    const invocation = parseInvocation(program, terminal.argv)
+    if (invocation.tag === 'help') {
+      out.result('usage', { text: invocation.text }, wrapForStream(terminal.stdout, invocation.text))
       return finish(out, {})
     }
-    if (call.tag === 'none') {
-      out.note(`${paged(terminal.stderr, program.usage)}\n`)
-      throw new OtaError('USAGE', 'no command is given')
+    if (invocation.tag === 'none') {
+      out.note(`${wrapForStream(terminal.stderr, program.usage)}\n`)
+      throw new OtaError('USAGE', 'no command given')
     }
-    if (call.tag === 'version') {
+    if (invocation.tag === 'version') {
       const data = { version: program.version }
       out.result('version', data, `${program.name} ${program.version}`)
       return finish(out, { data })
     }
-    const outcome = await call.command.run(contextOf(program, call, terminal, out))
-    return terminal.signal.aborted ? stopped(out, terminal.signal) : finish(out, outcome ?? {})
+    const outcome = await invocation.command.run(createContext(program, invocation, terminal, out))
+    return terminal.signal.aborted ? reportSignal(out, terminal.signal) : finish(out, outcome ?? {})
   } catch (error) {
-    if (terminal.signal.aborted) return stopped(out, terminal.signal)
-    return failed(out, error)
+    if (terminal.signal.aborted) return reportSignal(out, terminal.signal)
+    return reportError(out, error)
   }
 }
 
-type Call =
+type Invocation =
   | { readonly tag: 'none' }
   | { readonly tag: 'help'; readonly text: string }
   | { readonly tag: 'version' }
   | { readonly tag: 'run'; readonly command: Command; readonly words: readonly string[] }
 
-function resolve(program: Program, argv: readonly string[]): Call {
+function parseInvocation(program: Program, argv: readonly string[]): Invocation {
   const { before, words } = leadingFlags(argv)
   const { flags } = parseFlags(before, {}, `see: ${program.name} help`)
   const [first] = words
@@ -126,11 +127,11 @@ function resolve(program: Program, argv: readonly string[]): Call {
 
 function wantsHelp(words: readonly string[]): boolean {
   const end = words.indexOf('--')
-  const own = end < 0 ? words : words.slice(0, end)
-  return own.includes('--help') || own.includes('-h')
+  const beforeTerminator = end < 0 ? words : words.slice(0, end)
+  return beforeTerminator.includes('--help') || beforeTerminator.includes('-h')
 }
 
-/** Common flags may stand before the command. */
+/** Splits off the common flags that precede the command name. */
 function leadingFlags(argv: readonly string[]): { before: string[]; words: string[] } {
   const before: string[] = []
   let index = 0
@@ -144,8 +145,8 @@ function leadingFlags(argv: readonly string[]): { before: string[]; words: strin
   return { before, words: argv.slice(index) }
 }
 
-function findCommand(program: Program, typed: readonly string[]) {
-  const words = unalias(program, typed)
+function findCommand(program: Program, input: readonly string[]) {
+  const words = expandAlias(program, input)
   for (const size of [2, 1]) {
     const name = words.slice(0, size).join(' ')
     const command = program.commands.find((candidate) => candidate.name === name)
@@ -154,7 +155,7 @@ function findCommand(program: Program, typed: readonly string[]) {
   throw unknownCommand(program, words)
 }
 
-function unalias(program: Program, words: readonly string[]): readonly string[] {
+function expandAlias(program: Program, words: readonly string[]): readonly string[] {
   for (const size of [2, 1]) {
     const to = program.aliases?.[words.slice(0, size).join(' ')]
     if (to !== undefined && words.length >= size) return [...to, ...words.slice(size)]
@@ -168,28 +169,28 @@ function unknownCommand(program: Program, words: readonly string[]): OtaError {
   const group = names.filter((name) => name.startsWith(`${first} `))
   const second = words[1]
   if (group.length > 0 && (second === undefined || second.startsWith('-'))) {
-    const verbs = group.map((name) => name.slice(first.length + 1)).join(' | ')
-    return new OtaError('USAGE', `${first} needs one of: ${verbs}`)
+    const subcommands = group.map((name) => name.slice(first.length + 1)).join(' | ')
+    return new OtaError('USAGE', `${first} needs one of: ${subcommands}`)
   }
-  const typed = group.length > 0 ? `${first} ${second ?? ''}` : first
-  const near = suggest(typed, [...names, ...names.map((name) => name.split(' ')[0] ?? name)])
-  const hint = near === null ? `see: ${program.name} help` : `did you mean "${near}"?`
-  return new OtaError('USAGE', `unknown command "${typed}"`, { hint })
+  const input = group.length > 0 ? `${first} ${second ?? ''}` : first
+  const suggestion = suggest(input, [...names, ...names.map((name) => name.split(' ')[0] ?? name)])
+  const hint = suggestion === null ? `see: ${program.name} help` : `did you mean "${suggestion}"?`
+  return new OtaError('USAGE', `unknown command "${input}"`, { hint })
 }
 
-/** The page of a command, those of a family of commands, or the overview. */
+/** Returns the help for a command, a command group or the whole program. */
 function helpText(program: Program, words: readonly string[]): string {
   const end = words.findIndex((word) => word.startsWith('-'))
-  const asked = end < 0 ? words : words.slice(0, end)
-  if (asked.length === 0) return program.usage
-  const group = program.commands.filter((c) => c.name.startsWith(`${asked[0]} `))
-  if (asked.length === 1 && group.length > 0) return group.map((c) => c.usage).join('\n')
-  return findCommand(program, asked).command.usage
+  const topic = end < 0 ? words : words.slice(0, end)
+  if (topic.length === 0) return program.usage
+  const group = program.commands.filter((c) => c.name.startsWith(`${topic[0]} `))
+  if (topic.length === 1 && group.length > 0) return group.map((c) => c.usage).join('\n')
+  return findCommand(program, topic).command.usage
 }
 
-function contextOf(
+function createContext(
   { name }: Program,
-  { command, words }: Extract<Call, { tag: 'run' }>,
+  { command, words }: Extract<Invocation, { tag: 'run' }>,
   terminal: Terminal,
   out: Output
 ): Context {
@@ -199,11 +200,11 @@ function contextOf(
   if (args.length < min) throw new OtaError('USAGE', `${command.name} needs ${what}`, { hint })
   if (args.length > max) {
     const extra = args.slice(max).join(' ')
-    const takes = max === 0 ? 'takes no words beside its flags' : `takes ${what} and no more`
+    const takes = max === 0 ? 'takes no arguments' : `takes only ${what}`
     throw new OtaError('USAGE', `${command.name} ${takes}, got "${extra}"`, { hint })
   }
   if (rest !== null && command.rest !== true) {
-    throw new OtaError('USAGE', `${command.name} takes nothing behind --`)
+    throw new OtaError('USAGE', `${command.name} takes no arguments after --`)
   }
   const yes = flags.has('yes')
   return {
@@ -225,7 +226,7 @@ function contextOf(
     secret: async (question, flag) => {
       if (terminal.stdin.isTTY !== true) {
         throw new OtaError('USAGE', 'a pass phrase is needed and there is no terminal', {
-          hint: `give it with --${flag} N, a descriptor opened by the shell: --${flag} 3 3<FILE`
+          hint: `pass it on a file descriptor with --${flag} N, for example: --${flag} 3 3<FILE`
         })
       }
       out.clear()
@@ -234,8 +235,8 @@ function contextOf(
   }
 }
 
-/** Read before anything can fail, so that a misuse has its final line with `--json` too. */
-function outputOf(program: Program, terminal: Terminal): Output {
+/** Reads the output flags before parsing, so that usage errors also honour `--json`. */
+function createOutput(program: Program, terminal: Terminal): Output {
   const end = terminal.argv.indexOf('--')
   const words = end < 0 ? terminal.argv : terminal.argv.slice(0, end)
   const has = (...names: readonly string[]): boolean => names.some((name) => words.includes(name))
@@ -252,8 +253,8 @@ function outputOf(program: Program, terminal: Terminal): Output {
   })
 }
 
-function paged({ columns }: Sink, text: string): string {
-  return fitPage(text, Math.min(columns ?? COLUMNS, COLUMNS_MOST))
+function wrapForStream({ columns }: Sink, text: string): string {
+  return fitPage(text, Math.min(columns ?? DEFAULT_COLUMNS, MAX_COLUMNS))
 }
 
 function finish(out: Output, outcome: Outcome): number {
@@ -265,7 +266,7 @@ function finish(out: Output, outcome: Outcome): number {
   return exit
 }
 
-function stopped(out: Output, signal: AbortSignal): number {
+function reportSignal(out: Output, signal: AbortSignal): number {
   const name = String(signal.reason)
   const exit = name === 'SIGTERM' ? TERMINATED : INTERRUPTED
   const final: Final = { ok: false, code: null, exit, message: name, hint: null, data: {} }
@@ -273,7 +274,7 @@ function stopped(out: Output, signal: AbortSignal): number {
   return exit
 }
 
-function failed(out: Output, error: unknown): number {
+function reportError(out: Output, error: unknown): number {
   if (isOtaError(error)) {
     const { code, exit, message, hint, facts } = error
     out.end({ ok: false, code, exit, message, hint, data: facts })
@@ -282,7 +283,7 @@ function failed(out: Output, error: unknown): number {
     return exit
   }
   const message = errorMessage(error)
-  const hint = 'this is a fault of ours: run it again with --verbose and send what it prints'
+  const hint = 'this is a bug: run the command again with --verbose and report the output'
   out.detail(errorStack(error))
   out.end({ ok: false, code: 'INTERNAL', exit: EXIT.INTERNAL, message, hint, data: {} })
   return EXIT.INTERNAL

@@ -1,8 +1,9 @@
+/** Interactive prompts for confirmations and pass phrases. */
 import { alloc, concat, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Sink } from './output.ts'
 
-/** The keyboard, as far as prompts need it. */
+/** The part of stdin that prompts use. */
 export interface Keyboard {
   readonly isTTY?: boolean | undefined
   setRawMode?(on: boolean): unknown
@@ -17,72 +18,72 @@ export interface Keyboard {
 const ENTER = [0x0a, 0x0d]
 const END_OF_INPUT = 0x04
 const INTERRUPT = 0x03
-const RUBOUT = [0x08, 0x7f]
+const BACKSPACE = [0x08, 0x7f]
 
-/** Asks a yes or no question; only "y" or "yes" is a yes. Without a terminal it is `USAGE`. */
-export async function askYes(keys: Keyboard, err: Sink, question: string): Promise<boolean> {
-  if (keys.isTTY !== true) {
-    throw new OtaError('USAGE', 'this asks for a confirmation and there is no terminal', {
-      hint: 'read what it says, then give --yes'
+/** Returns true only for "y" or "yes". Throws `USAGE` without a terminal. */
+export async function askYes(input: Keyboard, err: Sink, question: string): Promise<boolean> {
+  if (input.isTTY !== true) {
+    throw new OtaError('USAGE', 'confirmation is required but there is no terminal', {
+      hint: 'review the output, then pass --yes'
     })
   }
   err.write(`${question} [y/N] `)
-  const answer = String.fromCharCode(...(await readLine(keys, null)))
+  const answer = String.fromCharCode(...(await readLine(input, null)))
   return /^y(es)?$/i.test(answer.trim())
 }
 
-/** Asks for a secret without showing it. The caller wipes what it gets. */
-export async function askSecret(keys: Keyboard, err: Sink, question: string): Promise<Bytes> {
+/** Reads a secret without echoing it. The caller must zero the result. */
+export async function askSecret(input: Keyboard, err: Sink, question: string): Promise<Bytes> {
   err.write(question)
   try {
-    return await readLine(keys, () => err.write(''))
+    return await readLine(input, () => err.write(''))
   } finally {
     err.write('\n')
   }
 }
 
-/** One line from the keyboard; `hidden` switches the echo off. */
-function readLine(keys: Keyboard, hidden: (() => void) | null): Promise<Bytes> {
+/** Reads one line. A non-null `hidden` turns echo off. */
+function readLine(input: Keyboard, hidden: (() => void) | null): Promise<Bytes> {
   return new Promise((resolve, reject) => {
     let line = alloc(0)
-    if (hidden !== null) keys.setRawMode?.(true)
+    if (hidden !== null) input.setRawMode?.(true)
     const end = (error: Error | null): void => {
-      keys.off('data', onData)
-      keys.off('end', onEnd)
-      if (hidden !== null) keys.setRawMode?.(false)
-      keys.pause()
+      input.off('data', onData)
+      input.off('end', onEnd)
+      if (hidden !== null) input.setRawMode?.(false)
+      input.pause()
       if (error === null) return resolve(line)
       line.fill(0)
       reject(error)
     }
-    const onEnd = (): void => end(stopped())
+    const onEnd = (): void => end(cancelledError())
     const onData = (chunk: Uint8Array): void => {
-      take(chunk)
-      // what was typed must not lie in a buffer until somebody needs that
+      consume(chunk)
+      // Do not leave the secret in the stream's buffer.
       if (hidden !== null) chunk.fill(0)
     }
-    const take = (chunk: Uint8Array): void => {
+    const consume = (chunk: Uint8Array): void => {
       for (const byte of chunk) {
         if (ENTER.includes(byte)) return end(null)
-        if (byte === INTERRUPT || (byte === END_OF_INPUT && hidden !== null)) return end(stopped())
-        const kept = RUBOUT.includes(byte)
+        if (byte === INTERRUPT || (byte === END_OF_INPUT && hidden !== null)) return end(cancelledError())
+        const edited = BACKSPACE.includes(byte)
           ? line.slice(0, -1)
           : concat([line, new Uint8Array([byte])])
         line.fill(0)
-        line = kept
+        line = edited
       }
     }
-    keys.on('data', onData)
-    keys.on('end', onEnd)
-    keys.resume()
+    input.on('data', onData)
+    input.on('end', onEnd)
+    input.resume()
   })
 }
 
-function stopped(): Error {
-  return new OtaError('USAGE', 'the prompt was left without an answer')
+function cancelledError(): Error {
+  return new OtaError('USAGE', 'the prompt was cancelled')
 }
 
-/** The first line of what a descriptor held, without its line end. */
+/** Returns the first line of a pass phrase file, without its line ending. */
 export function firstLine(bytes: Bytes): Bytes {
   const end = bytes.findIndex((byte) => ENTER.includes(byte))
   const line = end < 0 ? bytes : bytes.subarray(0, end)

@@ -1,4 +1,6 @@
-/** Edits (insert, drop, replace, swap of neighbours) from `a` to `b`; above 2 the answer is 3. */
+/** "Did you mean" suggestions for misspelled names. */
+
+/** Edit distance (insert, delete, replace, transpose), capped at 3. */
 function distance(a: string, b: string): number {
   if (Math.abs(a.length - b.length) > 2) return 3
   let before: number[] = []
@@ -8,8 +10,8 @@ function distance(a: string, b: string): number {
     for (let j = 1; j <= b.length; j++) {
       const same = a[i - 1] === b[j - 1]
       const cost = same ? 0 : 1
-      const straight = at(previous, j - 1) + cost
-      let best = Math.min(straight, at(previous, j) + 1, at(row, j - 1) + 1)
+      const substitution = at(previous, j - 1) + cost
+      let best = Math.min(substitution, at(previous, j) + 1, at(row, j - 1) + 1)
       if (i > 1 && j > 1 && a[i - 1] === b[j - 2] && a[i - 2] === b[j - 1]) {
         best = Math.min(best, at(before, j - 2) + 1)
       }
@@ -21,18 +23,18 @@ function distance(a: string, b: string): number {
   return Math.min(3, at(previous, b.length))
 }
 
-/** The nearest of `known` within two edits of `word`, or null. The first of equals wins. */
+/** Returns the closest of `known` within two edits of `word`, or null. Ties go to the first. */
 export function suggest(word: string, known: readonly string[]): string | null {
-  let found: string | null = null
-  let least = 3
+  let closest: string | null = null
+  let minEdits = 3
   for (const candidate of known) {
     const edits = distance(word, candidate)
-    if (edits < least) {
-      least = edits
-      found = candidate
+    if (edits < minEdits) {
+      minEdits = edits
+      closest = candidate
     }
   }
-  return found
+  return closest
 }
 
 function at(row: readonly number[], index: number): number {

@@ -1,26 +1,26 @@
+/** Text formatting for messages: escaping, tables and plurals. */
 import { fromText, toText } from '../../base/bytes.ts'
 
-/** What is shown of a foreign text at most. */
-const SHOWN_BYTES = 4_096
+const MAX_TEXT_BYTES = 4_096
 
 /**
- * Foreign text for a terminal: control, format (bidirectional and zero-width) and separator
- * characters are written as `\u{…}`, line ends as `\n`, and it is cut to 4 KiB, so that notes and
- * labels cannot repaint what a signer reads.
+ * Makes untrusted text safe for a terminal, so that a note or label cannot alter what a signer
+ * sees. Control, format (bidirectional, zero-width) and separator characters become `\u{…}` and
+ * newlines become `\n`. The text is truncated to 4 KiB.
  */
 export function escapeText(text: string): string {
   const bytes = fromText(text)
-  const cut = bytes.byteLength > SHOWN_BYTES
-  const shown = cut ? toText(bytes.subarray(0, SHOWN_BYTES)) : text
+  const isTruncated = bytes.byteLength > MAX_TEXT_BYTES
+  const shown = isTruncated ? toText(bytes.subarray(0, MAX_TEXT_BYTES)) : text
   const safe = shown.replace(/[\p{Cc}\p{Cf}\p{Zl}\p{Zp}\p{Co}\p{Cs}\p{Cn}\\]/gu, (char) => {
     if (char === '\n') return '\\n'
     if (char === '\\') return '\\\\'
     return `\\u{${(char.codePointAt(0) ?? 0).toString(16)}}`
   })
-  return cut ? `${safe}… (${bytes.byteLength} bytes)` : safe
+  return isTruncated ? `${safe}… (${bytes.byteLength} bytes)` : safe
 }
 
-/** Rows as columns, two spaces apart; the last column is not padded. */
+/** Aligns rows in columns two spaces apart. The last column is not padded. */
 export function table(rows: readonly (readonly string[])[]): string[] {
   const widths: number[] = []
   for (const row of rows) {
@@ -35,7 +35,7 @@ export function table(rows: readonly (readonly string[])[]): string[] {
   )
 }
 
-/** `one file`, `3 files`: an amount and its noun. */
+/** Formats a count with its noun: `1 file`, `3 files`. */
 export function amount(count: number, noun: string, plural = `${noun}s`): string {
   return `${count} ${count === 1 ? noun : plural}`
 }

@@ -1,14 +1,15 @@
+/** Parses TOML and suggests fixes for common syntax errors. */
 import { parse, TomlError } from 'smol-toml'
 import type { Bytes } from '../../base/bytes.ts'
 import { mendCharacter, typedText, type Slip } from '../../base/typed.ts'
 
-/** A file as nested plain values, and its text to look for lines in. */
+/** The parsed values, and the source text for finding line numbers. */
 export interface Toml {
   readonly values: Readonly<Record<string, unknown>>
   readonly text: string
 }
 
-/** Reads what a person wrote as TOML, however it was saved; a slip where it is none. */
+/** Parses a TOML file in any supported encoding. Returns a parse error if it is invalid. */
 export function readToml(bytes: Bytes): Toml | Slip {
   const text = typedText(bytes)
   if (typeof text !== 'string') return text
@@ -17,29 +18,29 @@ export function readToml(bytes: Bytes): Toml | Slip {
   } catch (cause) {
     if (!(cause instanceof TomlError)) throw cause
     const { line, column, message } = cause
-    const [said = ''] = message.split('\n')
-    const reason = `is no TOML: ${said.replace('Invalid TOML document: ', '')}`
-    const isTwice = said.includes('redefine')
-    const hint = isTwice ? 'keep one of them' : mendLine(text.split('\n')[line - 1] ?? '')
+    const [summary = ''] = message.split('\n')
+    const reason = `is not valid TOML: ${summary.replace('Invalid TOML document: ', '')}`
+    const isDuplicate = summary.includes('redefine')
+    const hint = isDuplicate ? 'keep one of them' : suggestLineFix(text.split('\n')[line - 1] ?? '')
     return { line, column, reason, hint }
   }
 }
 
-/** What people write where TOML has something else, and how to mend it; the first that fits. */
-const slips: readonly (readonly [is: RegExp, hint: string])[] = [
-  [/^\s*(?:```|~~~)/, 'delete the lines with ```: they belong to the page it was copied from'],
-  [/^(?:<{7}|={7}|>{7}|\|{7})/, 'two versions of the file were merged: keep one, delete the marks'],
+/** Common mistakes and their fixes. The first match wins. */
+const commonMistakes: readonly (readonly [is: RegExp, hint: string])[] = [
+  [/^\s*(?:```|~~~)/, 'delete the lines with ```: they are Markdown code fences'],
+  [/^(?:<{7}|={7}|>{7}|\|{7})/, 'resolve the merge conflict and delete its markers'],
   [/^\s*(?:\/[/*]|;|--)/, 'a comment begins with #'],
   [/^\s*\{/, 'it looks like JSON: write KEY = VALUE'],
   [/^\s*[\w.-]+\s*:/, 'write KEY = VALUE'],
-  [/^[^"'=]*=\s*(?:true|false|yes|no|on|off)\b/i, 'write true or false, in small letters'],
+  [/^[^"'=]*=\s*(?:true|false|yes|no|on|off)\b/i, 'write true or false in lower case'],
   [/^[^"'=]*=\s*[-+]?[\d.,_' ]+\s*(?:[;#].*)?$/, 'write a number as 1000000 or 1_000_000'],
-  [/^[^"'=]*=\s*[^\s"'[{]/, 'put a text in quotes, as KEY = "VALUE"'],
-  [/"[^"]*\\/, "put a text with backslashes in single quotes, as 'C:\\DIR'"],
-  [/[;,]\s*$/, 'nothing stands behind a value']
+  [/^[^"'=]*=\s*[^\s"'[{]/, 'put strings in quotes: KEY = "VALUE"'],
+  [/"[^"]*\\/, "put strings with backslashes in single quotes: 'C:\\DIR'"],
+  [/[;,]\s*$/, 'remove the punctuation after the value']
 ]
 
-function mendLine(line: string): string {
-  const known = slips.find(([is]) => is.test(line))?.[1]
-  return mendCharacter(line) ?? known ?? 'write KEY = VALUE, and a text in quotes'
+function suggestLineFix(line: string): string {
+  const known = commonMistakes.find(([pattern]) => pattern.test(line))?.[1]
+  return mendCharacter(line) ?? known ?? 'write KEY = VALUE, with strings in quotes'
 }

@@ -1,3 +1,7 @@
+/**
+ * Parses and formats durations, sizes, percentages and counts. The parsers throw `USAGE`, with
+ * `label` naming the flag or key.
+ */
 import { OtaError } from '../../base/errors.ts'
 import { durationMs, sharePpm } from '../../base/parse.ts'
 import { DAY, GIB, HOUR, KIB, MIB, MINUTE, SECOND } from '../../base/units.ts'
@@ -16,55 +20,55 @@ const SIZES: Readonly<Record<string, number>> = {
   G: GIB
 }
 
-/** Reads `90s 10m 6h 14d` (also `250ms`) as milliseconds; throws `USAGE` that names `what`. */
-export function parseDuration(text: string, what: string): number {
+/** Parses `250ms`, `90s`, `10m`, `6h` or `14d` to milliseconds. */
+export function parseDuration(text: string, label: string): number {
   const ms = durationMs(text)
   if (ms === null) {
-    throw new OtaError('USAGE', `${what} is a duration, got "${text}"`, {
+    throw new OtaError('USAGE', `${label} must be a duration, got "${text}"`, {
       hint: 'write it as 90s, 10m, 6h or 14d'
     })
   }
   return ms
 }
 
-/** Reads `64MiB`, `64M` (the same), `10MB`, `512` as bytes; throws `USAGE` that names `what`. */
-export function parseSize(text: string, what: string): number {
+/** Parses `512`, `10MB` or `64MiB` (also written `64M`) to bytes. */
+export function parseSize(text: string, label: string): number {
   const match = /^(\d+(?:\.\d+)?)(B|kB|MB|GB|KiB|MiB|GiB|K|M|G|)$/.exec(text)
   const unit = SIZES[match?.[2] ?? '-']
   const bytes = unit === undefined ? NaN : Math.round(Number(match?.[1]) * unit)
   if (!Number.isSafeInteger(bytes)) {
-    throw new OtaError('USAGE', `${what} is a size, got "${text}"`, {
+    throw new OtaError('USAGE', `${label} must be a size, got "${text}"`, {
       hint: 'write it as 512, 64KiB, 10MB or 2GiB'
     })
   }
   return bytes
 }
 
-/** Parses a percentage to ppm; throws `USAGE` that names `what`. */
-export function parseShare(text: string, what: string): number {
+/** Parses a percentage to parts per million. */
+export function parseShare(text: string, label: string): number {
   const ppm = sharePpm(text)
   if (ppm === 'ambiguous') {
-    throw new OtaError('USAGE', `${what} is ${text}: a bare number between 0 and 1 is refused`, {
+    throw new OtaError('USAGE', `${label} is ${text}: a bare number between 0 and 1 is refused`, {
       hint: `write ${text}% or ${Number(text) * 100}`
     })
   }
   if (typeof ppm !== 'number') {
-    throw new OtaError('USAGE', `${what} is a share from 0 to 100, got "${text}"`)
+    throw new OtaError('USAGE', `${label} must be a percentage from 0 to 100, got "${text}"`)
   }
   return ppm
 }
 
-/** Reads a whole number from `min` to `max`; throws `USAGE` that names `what`. */
-export function parseCount(text: string, what: string, range: { min: number; max: number }) {
+/** Parses an integer from `min` to `max`. */
+export function parseCount(text: string, label: string, range: { min: number; max: number }) {
   const count = /^\d+$/.test(text) ? Number(text) : NaN
   if (!(count >= range.min && count <= range.max)) {
-    const need = `a whole number from ${range.min} to ${range.max}`
-    throw new OtaError('USAGE', `${what} is ${need}, got "${text}"`)
+    const expected = `a whole number from ${range.min} to ${range.max}`
+    throw new OtaError('USAGE', `${label} must be ${expected}, got "${text}"`)
   }
   return count
 }
 
-/** `41 min`, `6 h`, for people: the largest unit that stays a number above 1.5. */
+/** Formats as `41 min` or `6 h`, in the largest unit that gives exactly 1 or at least 1.5. */
 export function formatDuration(ms: number): string {
   const steps: readonly [number, string][] = [
     [DAY, 'd'],
@@ -78,7 +82,7 @@ export function formatDuration(ms: number): string {
   return `${ms} ms`
 }
 
-/** `37.2 %`. */
+/** Formats as `37.2 %`. */
 export function formatShare(ppm: number): string {
   return `${(ppm / 10_000).toFixed(1)} %`
 }

@@ -9,7 +9,7 @@ import type { MachineNames, MachineView } from './machine.ts'
 import type { ParamsChange } from './params.ts'
 import type { OwnView } from './own/view.ts'
 
-/** What is asked beside the conductor. */
+/** The dependencies of the control socket handlers, apart from the `Node`. */
 export interface Around {
   readonly clock: Clock
   readonly identity: Identity
@@ -18,12 +18,12 @@ export interface Around {
   readonly store: Pick<Store, 'feeds'>
   readonly wire: Pick<Wire, 'peers' | 'search' | 'rung' | 'behind'>
   readonly mirrors: Pick<Mirrors, 'views'>
-  /** Looks at what holds the app; asked for status alone. */
+  /** Reports the app's isolation, limits, shadow result and failures. */
   readonly machine: (names: MachineNames) => Promise<MachineView>
-  /** Ends launcher and daemon; `keep`: without the app, whose process number it tells. */
-  readonly quit: (how: { readonly keep: boolean }) => Promise<number | null>
-  /** What a release does to the parameters of the one that runs. */
-  readonly params: (about: string | null, running: string | null) => Promise<ParamsChange | null>
-  /** Where the daemon itself comes from; null: from its package alone. */
+  /** Stops launcher and daemon. With `keep`, leaves the app running and returns its pid. */
+  readonly quit: (options: { readonly keep: boolean }) => Promise<number | null>
+  /** Compares a release's parameters with those of the running release. */
+  readonly params: (release: string | null, running: string | null) => Promise<ParamsChange | null>
+  /** The self-update status, or null if self-update is not configured. */
   readonly self: () => Promise<OwnView | null>
 }

@@ -7,14 +7,13 @@ import { OwnNetwork } from './own/network.ts'
 import { openParts } from './parts/open.ts'
 
 /**
- * The daemon of one home: makes the real things and hands them to the conductor. The app runs
- * before the network is touched. Resolves when `signal` fires or something broke for good; rejects
- * with what broke.
+ * Runs the daemon of one home. The app starts before the network is opened. Resolves when `signal`
+ * aborts, and rejects on a fatal error.
  */
 export async function runDaemon(
   home: string,
   config: NodeConfig,
-  given: {
+  options: {
     readonly log: Log
     readonly signal: AbortSignal
     readonly rest: readonly string[] | null
@@ -22,34 +21,34 @@ export async function runDaemon(
     readonly origins: ReadonlyMap<string, string>
   }
 ): Promise<void> {
-  const { log, signal, rest } = given
-  const ground = await readGround(home, config, log)
-  const broken = new AbortController()
-  const end = (error: unknown): void => broken.abort(error)
-  const local = localApp(config, rest, given.origins)
-  const self = new OwnNetwork(home, config, log)
+  const { log, signal, rest } = options
+  const context = await readGround(home, config, log)
+  const fatal = new AbortController()
+  const onFatal = (error: unknown): void => fatal.abort(error)
+  const local = localApp(config, rest, options.origins)
+  const selfUpdate = new OwnNetwork(home, config, log)
   const user = await launchedUser(home, config.app.user)
-  const parts = new Parts(async (own) => {
-    await openParts(ground, {
+  const resources = new Parts(async (own) => {
+    await openParts(context, {
       own,
       local,
-      end,
+      end: onFatal,
       machine: { user },
-      self: async () => await self.view()
+      self: async () => await selfUpdate.view()
     })
-    own(self)
-    await self.open()
+    own(selfUpdate)
+    await selfUpdate.open()
   })
   try {
-    await parts.ready()
-    await Promise.race([aborted(broken.signal), aborted(signal)])
-    broken.signal.throwIfAborted()
+    await resources.ready()
+    await Promise.race([aborted(fatal.signal), aborted(signal)])
+    fatal.signal.throwIfAborted()
   } finally {
-    await parts.close()
+    await resources.close()
   }
 }
 
-/** Resolves at the signal. */
+/** Resolves when `signal` aborts. */
 export async function aborted(signal: AbortSignal): Promise<void> {
   if (signal.aborted) return
   await new Promise<void>((resolve) => {

@@ -1,3 +1,4 @@
+/** Makes the output of a failed app, hook or probe safe to display. */
 import { stripVTControlCharacters } from 'node:util'
 import type { Failure } from '../../host/diagnostics/failures.ts'
 import { escapeText } from '../frame/text.ts'

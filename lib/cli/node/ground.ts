@@ -1,3 +1,4 @@
+/** Opens the state of a home, and creates the store and network that depend on it. */
 import { join } from 'node:path'
 import type { Clock, Dice, Disk, Log } from '../../base/ports.ts'
 import { Life } from '../../base/life.ts'
@@ -21,7 +22,7 @@ import type { NodeConfig } from './config/schema.ts'
 import { passiveOf } from './passive.ts'
 import { readTold } from './told.ts'
 
-/** Where a node stands before it takes part: what it is told, and who it is. */
+/** The configuration, identity and trust state that a daemon or seeder starts from. */
 export interface Ground {
   readonly home: string
   readonly config: NodeConfig
@@ -37,7 +38,7 @@ export interface Ground {
   readonly mirrors: Mirrors
 }
 
-/** Reads keys and statements of a home; throws what `readTold` throws. */
+/** Reads a home's keys and statements. Throws the errors of `resolveNetwork`. */
 export async function readGround(home: string, config: NodeConfig, log: Log): Promise<Ground> {
   compileLess()
   const clock = realClock()
@@ -45,25 +46,25 @@ export async function readGround(home: string, config: NodeConfig, log: Log): Pr
   const disk = realDisk()
   await disk.makeFolder(home, 0o711)
   const nowMs = clock.wallMs()
-  const { join: found, invite } = await readTold(disk, home, { config, nowMs })
+  const { join: networkJoin, invite } = await readTold(disk, home, { config, nowMs })
   await disk.makeFolder(join(home, 'daemon'), 0o700)
   const keys = join(home, 'daemon', 'keys')
-  const given = { invite, slot: config.slot }
-  const identity = await openIdentity({ disk, dice, nowMs }, keys, given)
+  const enrolment = { invite, slot: config.slot }
+  const identity = await openIdentity({ disk, dice, nowMs }, keys, enrolment)
   const authority = await Authority.open(disk, log, {
     folder: home,
-    join: found,
+    join: networkJoin,
     nowMs: () => clock.wallMs()
   })
   const pool = new Pool(authority.believed, { channel: config.channel, own: identity.pair.key })
   const { urls } = config.mirrors
-  const mirrors = new Mirrors({ clock, dice, disk, log }, { urls, network: found.network })
-  return { home, config, clock, dice, disk, log, join: found, identity, authority, pool, mirrors }
+  const mirrors = new Mirrors({ clock, dice, disk, log }, { urls, network: networkJoin.network })
+  return { home, config, clock, dice, disk, log, join: networkJoin, identity, authority, pool, mirrors }
 }
 
-/** A node's cores: a cache beside its plain files, deleted when it does not open. */
-export function storeOf(ground: Ground): Store {
-  const { clock, dice, disk, log, home, config, identity, mirrors } = ground
+/** Creates the core store. It is only a cache, and is deleted if it fails to open. */
+export function storeOf(context: Ground): Store {
+  const { clock, dice, disk, log, home, config, identity, mirrors } = context
   const { upload, seeds } = config.limits
   return new Store(clock, dice, log, {
     disk,
@@ -79,19 +80,19 @@ export function storeOf(ground: Ground): Store {
   })
 }
 
-/** The wire of this home, not open yet. */
+/** Creates the gossip network without opening it. */
 export async function wireOf(
-  ground: Ground,
-  extra: { readonly running: () => Running | null }
+  context: Ground,
+  options: { readonly running: () => Running | null }
 ): Promise<Wire> {
-  const { dice, disk, log, home, authority, pool, identity } = ground
-  const { swarm, channel } = ground.config
-  const keepsKey = swarm.port !== 0 || swarm.rendezvous
+  const { dice, disk, log, home, authority, pool, identity } = context
+  const { swarm, channel } = context.config
+  const needsStableKey = swarm.port !== 0 || swarm.rendezvous
   const path = join(home, 'daemon', 'keys', 'swarm')
   const passive = await passiveOf(disk, log, join(home, 'daemon', 'peers'))
   const state = { authority, pool, identity, channel }
-  return createNetwork(ground, state, {
-    keyPair: keepsKey ? await openKeyPair(disk, dice, path) : null,
+  return createNetwork(context, state, {
+    keyPair: needsStableKey ? await openKeyPair(disk, dice, path) : null,
     port: swarm.port === 0 ? null : swarm.port,
     host: swarm.host,
     dataPort: swarm.dataPort,
@@ -101,18 +102,18 @@ export async function wireOf(
       : swarm.bootstrap,
     rendezvous: swarm.rendezvous,
     passive,
-    running: extra.running,
+    running: options.running,
     servesBytes: swarm.seed !== 'off'
   })
 }
 
-/** Opens what it is given in order, and closes it in reverse; for processes made of parts. */
+/** Owns the resources that `open` registers, and closes them in reverse order. */
 export class Parts extends Life {
   readonly #open: () => Promise<void>
 
-  constructor(open: (own: <T extends { close(): unknown }>(thing: T) => T) => Promise<void>) {
+  constructor(open: (own: <T extends { close(): unknown }>(resource: T) => T) => Promise<void>) {
     super()
-    this.#open = async () => await open((thing) => this.own(thing))
+    this.#open = async () => await open((resource) => this.own(resource))
   }
 
   protected async start(): Promise<void> {

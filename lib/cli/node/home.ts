@@ -1,10 +1,11 @@
+/** Resolves the home, configuration file and control socket from flags and environment. */
 import { homedir } from 'node:os'
 import { join, resolve } from 'node:path'
 import type { Context } from '../frame/program.ts'
 
 /**
- * The folder that holds one app: `--home`, else `$XDG_STATE_HOME/upswell/node`; an empty variable
- * counts as none, as its specification says.
+ * Returns `--home`, or `$XDG_STATE_HOME/upswell/node`. As in the XDG specification, an empty
+ * variable counts as unset.
  */
 export function homeOf(context: Context): string {
   if (context.home !== null) return resolve(context.home)
@@ -14,7 +15,7 @@ export function homeOf(context: Context): string {
 }
 
 /**
- * The configuration file: `--config`, else `ota-node.toml` of a home that was named, else
+ * Returns `--config`, else `ota-node.toml` in `--home`, else
  * `$XDG_CONFIG_HOME/upswell/ota-node.toml`.
  */
 export function configFileOf(context: Context): { readonly file: string; readonly named: boolean } {
@@ -25,10 +26,10 @@ export function configFileOf(context: Context): { readonly file: string; readonl
   return { file: join(folder, 'upswell', 'ota-node.toml'), named: false }
 }
 
-/** The socket of the daemon, by a name that the system can take however deep the home lies. */
+/** Returns a path to the daemon's socket that fits the length limit for socket paths. */
 export async function controlSocket(context: Context): Promise<string> {
   const folder = join(homeOf(context), 'run')
-  // Loaded late: the launcher's process comes past this file and must stay small.
+  // Imported on demand: the launcher loads this file and must use little memory.
   const { socketPath } = await import('../../host/launcher/socket-path.ts')
   return socketPath(folder, 'ctl.sock')
 }

@@ -10,20 +10,20 @@ import { configFileOf, homeOf } from './home.ts'
 
 const unitFolder = '/etc/systemd/system'
 
-/** Commands that make a home a service of this machine, and take that back. */
+/** `ota-node install` and `uninstall`, which manage a home's systemd units. */
 export const services: readonly Command[] = [
   {
     name: 'install',
     usage: `Usage: ota-node install [--home DIR] [--config FILE] [--name NAME] [--socket]
                         [--root DIR] [--force]
 
-Writes the systemd unit ota-node@NAME.service for this home, one per app; NAME is the last part of
-the home unless given. With --socket also a unit for each address of [app] listen, so that
-connections wait while the launcher itself is restarted. --dry-run prints what would be written,
---root DIR writes below another root. Nothing is started: the commands for that are printed.
+Writes the systemd unit ota-node@NAME.service for this home. NAME defaults to the home's folder
+name. --socket adds a socket unit for each [app] listen address, so that connections queue while
+the launcher restarts. --dry-run prints the units; --root DIR writes them under another root. The
+service is not started; the command to start it is printed.
 
 Example:
-    $ ota-node install --home /var/lib/upswell/demo --dry-run
+  $ ota-node install --home /var/lib/upswell/demo --dry-run
 `,
     flags: {
       name: { type: 'text' },
@@ -38,11 +38,11 @@ Example:
     name: 'uninstall',
     usage: `Usage: ota-node uninstall [--home DIR] [--name NAME] [--root DIR]
 
-Removes the units that install wrote for this home. The home stays as it is, with its keys, its
-state and the versions in it.
+Removes the units that install wrote for this home. The home, including its keys, state and
+installed versions, is left unchanged.
 
 Example:
-    $ ota-node uninstall --home /var/lib/upswell/demo
+  $ ota-node uninstall --home /var/lib/upswell/demo
 `,
     flags: { name: { type: 'text' }, root: { type: 'text' } },
     args: { min: 0, max: 0, what: 'nothing' },
@@ -56,14 +56,14 @@ interface Target {
   readonly isHere: boolean
 }
 
-function targetOf({ flags, ...context }: Context): Target {
+function resolveTarget({ flags, ...context }: Context): Target {
   const root = flags.text('root')
   const name = flags.text('name') ?? serviceName(homeOf({ flags, ...context }))
   const folder = root === null ? unitFolder : join(resolve(root), unitFolder)
   return { name, folder, isHere: root === null }
 }
 
-/** The name of a folder in the letters that a service may have. */
+/** Derives a valid service name from the home's folder name. */
 function serviceName(home: string): string {
   const name = basename(home).replaceAll(/[^A-Za-z0-9.-]+/g, '-')
   return name.replace(/^[.-]+/, '').slice(0, 64)
@@ -72,8 +72,8 @@ function serviceName(home: string): string {
 async function install(context: Context): Promise<Outcome> {
   const { realDisk } = await import('../../host/disk.ts')
   const { unitFiles } = await import('../../host/unit/unit.ts')
-  const config = await soundConfig(context)
-  const { name, folder, isHere } = targetOf(context)
+  const config = await requireValidConfig(context)
+  const { name, folder, isHere: isLiveSystem } = resolveTarget(context)
   const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
   const files = unitFiles({
     name,
@@ -81,64 +81,64 @@ async function install(context: Context): Promise<Outcome> {
     // With --home alone, the service would not find a configuration outside the home.
     config: context.config === null && context.home !== null ? null : configFileOf(context).file,
     program: [process.execPath, script],
-    sockets: context.flags.has('socket') ? await socketsOf(config) : []
+    sockets: context.flags.has('socket') ? await resolveSockets(config) : []
   })
   if (context.dryRun) {
-    for (const file of files) show(context, folder, file)
-    return { message: `would write ${files.map((one) => one.file).join(', ')}` }
+    for (const file of files) printUnit(context, folder, file)
+    return { message: `would write ${files.map((unit) => unit.file).join(', ')}` }
   }
   const disk = realDisk()
-  const news = await newOf(disk, folder, { files, force: context.flags.has('force') })
-  for (const file of news) await write(disk, folder, file)
+  const changed = await unitsToWrite(disk, folder, { files, force: context.flags.has('force') })
+  for (const file of changed) await writeUnit(disk, folder, file)
   const units = files.map(({ file }) => file)
-  const start = nextWords(units)
-  const done = news.length === 0 ? 'is installed already' : 'is installed'
-  const data = { name, folder, files: units, wrote: news.map(({ file }) => file), next: start }
-  const then = isHere ? [`start it with: ${start}`] : []
-  context.out.result('install', data, [`ota-node@${name} ${done} in ${folder}`, ...then])
+  const start = startCommand(units)
+  const done = changed.length === 0 ? 'is already installed' : 'is installed'
+  const data = { name, folder, files: units, wrote: changed.map(({ file }) => file), next: start }
+  const nextSteps = isLiveSystem ? [`start it with: ${start}`] : []
+  context.out.result('install', data, [`ota-node@${name} ${done} in ${folder}`, ...nextSteps])
   return { data }
 }
 
 async function uninstall(context: Context): Promise<Outcome> {
   const { isUnitOf } = await import('../../host/unit/unit.ts')
   const { realDisk } = await import('../../host/disk.ts')
-  const { name, folder, isHere } = targetOf(context)
+  const { name, folder, isHere: isLiveSystem } = resolveTarget(context)
   const disk = realDisk()
   const files = (await disk.list(folder)).filter((file) => isUnitOf(file, name))
   if (files.length === 0) {
-    throw new OtaError('NOTHING_TO_DO', `no unit of "${name}" is in ${folder}`, {
-      hint: 'name the home or the service: --home DIR, --name NAME'
+    throw new OtaError('NOTHING_TO_DO', `no unit for "${name}" found in ${folder}`, {
+      hint: 'specify the home or the service: --home DIR, --name NAME'
     })
   }
   const list = files.join(', ')
   if (context.dryRun) return { message: `would remove ${list}` }
   for (const file of files) await disk.remove(join(folder, file))
   const data = { name, folder, files }
-  const then = isHere
-    ? [`what still runs ends with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`]
+  const nextSteps = isLiveSystem
+    ? [`stop it with: systemctl stop ota-node@${name}; then: systemctl daemon-reload`]
     : []
-  const stays = `the home ${homeOf(context)} stays as it is`
-  context.out.result('uninstall', data, [`removed ${list}; ${stays}`, ...then])
+  const homeNote = `the home ${homeOf(context)} is unchanged`
+  context.out.result('uninstall', data, [`removed ${list}; ${homeNote}`, ...nextSteps])
   return { data }
 }
 
-/** A service that could only end at once is not installed: its configuration must be whole. */
-async function soundConfig(context: Context): Promise<NodeConfig> {
+/** Validates the configuration, to avoid installing a service that exits immediately. */
+async function requireValidConfig(context: Context): Promise<NodeConfig> {
   const { faultText, judgeConfig } = await import('./config/read.ts')
   const { file, named } = configFileOf(context)
-  const { found, faults } = await judgeConfig({ file, named, env: {}, flags: {} })
-  if (found === null) {
-    throw new OtaError('CONFIG_INVALID', faults.map(faultText).join('; '), {
-      hint: 'see it with: ota-node config check'
+  const { found: loaded, faults: errors } = await judgeConfig({ file, named, env: {}, flags: {} })
+  if (loaded === null) {
+    throw new OtaError('CONFIG_INVALID', errors.map(faultText).join('; '), {
+      hint: 'for details, run: ota-node config check'
     })
   }
-  if (found.config.network !== null || found.config.invite !== null) return found.config
-  throw new OtaError('CONFIG_INVALID', `no network is named in ${file}`, {
+  if (loaded.config.network !== null || loaded.config.invite !== null) return loaded.config
+  throw new OtaError('CONFIG_INVALID', `no network is configured in ${file}`, {
     hint: 'run first: ota-node join JOIN'
   })
 }
 
-async function socketsOf({ app }: NodeConfig): Promise<UnitOf['sockets']> {
+async function resolveSockets({ app }: NodeConfig): Promise<UnitOf['sockets']> {
   if (app.listen.length === 0) {
     throw new OtaError('USAGE', '--socket needs an address in [app] listen', {
       hint: 'write it as: listen = ["http=tcp:0.0.0.0:8080"]'
@@ -152,28 +152,28 @@ async function socketsOf({ app }: NodeConfig): Promise<UnitOf['sockets']> {
   return await Promise.all(sockets)
 }
 
-/** What is not there yet; a file that says something else is somebody's work and is asked for. */
-async function newOf(
+/** Returns the missing or outdated units. Overwriting an edited unit requires `force`. */
+async function unitsToWrite(
   disk: Disk,
   folder: string,
   { files, force }: { readonly files: readonly UnitFile[]; readonly force: boolean }
 ): Promise<readonly UnitFile[]> {
   const { isOutdatedUnit } = await import('../../host/unit/unit.ts')
-  const news: UnitFile[] = []
+  const changed: UnitFile[] = []
   for (const file of files) {
-    const held = await disk.read(join(folder, file.file))
-    if (held !== null && toText(held) === file.text) continue
-    if (held !== null && !force && !isOutdatedUnit(toText(held), file.text)) {
-      throw new OtaError('USAGE', `${join(folder, file.file)} is there and says something else`, {
-        hint: 'changes belong into a drop-in (systemctl edit); --force writes it anew'
+    const existing = await disk.read(join(folder, file.file))
+    if (existing !== null && toText(existing) === file.text) continue
+    if (existing !== null && !force && !isOutdatedUnit(toText(existing), file.text)) {
+      throw new OtaError('USAGE', `${join(folder, file.file)} exists with different content`, {
+        hint: 'put changes in a drop-in (systemctl edit); --force overwrites the unit'
       })
     }
-    news.push(file)
+    changed.push(file)
   }
-  return news
+  return changed
 }
 
-async function write(disk: Disk, folder: string, { file, text }: UnitFile): Promise<void> {
+async function writeUnit(disk: Disk, folder: string, { file, text }: UnitFile): Promise<void> {
   const path = join(folder, file)
   try {
     await disk.makeFolder(folder, 0o755)
@@ -182,18 +182,18 @@ async function write(disk: Disk, folder: string, { file, text }: UnitFile): Prom
   } catch (cause) {
     if (!isOtaError(cause, 'NO_PERMISSION')) throw cause
     throw new OtaError('NO_PERMISSION', `${path} cannot be written`, {
-      hint: 'run it as root, or look at it with --dry-run and put it there yourself',
+      hint: 'run as root, or print the unit with --dry-run and install it manually',
       cause
     })
   }
 }
 
-function show({ out }: Context, folder: string, { file, text }: UnitFile): void {
+function printUnit({ out }: Context, folder: string, { file, text }: UnitFile): void {
   const path = join(folder, file)
   out.result('unit', { path, text }, [`# ${path}`, ...text.trimEnd().split('\n')])
 }
 
-function nextWords(units: readonly string[]): string {
+function startCommand(units: readonly string[]): string {
   const names = units.map((file) => file.replace('.service', '')).join(' ')
   return `systemctl daemon-reload && systemctl enable --now ${names}`
 }

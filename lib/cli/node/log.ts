@@ -5,45 +5,45 @@ import type { Sink } from '../frame/output.ts'
 import { escapeText } from '../frame/text.ts'
 import { edgeText } from './looks/history.ts'
 
-/** What a person at the terminal of a node wants to know, in words; all else is for collectors. */
-const told: Readonly<Record<string, (facts: Facts) => string>> = {
-  ready: ({ address }) => (address === '' ? 'ready' : `ready, reached at ${address}`),
-  listening: ({ name, address }) => `"${name}" of the app is served at ${address}`,
+/** Formatters for the events shown on a terminal. Other events appear only in the JSON log. */
+const formatters: Readonly<Record<string, (facts: Facts) => string>> = {
+  ready: ({ address }) => (address === '' ? 'ready' : `ready, reachable at ${address}`),
+  listening: ({ name, address }) => `app listener "${name}" is served at ${address}`,
   'client-address-hidden': ({ text }) => `warning: ${text}`,
   'drop-in-ignored': ({ text }) => `warning: ${text}`,
-  edge: ({ edge, state, release }) => `${short(release)} ${edgeText(Number(edge)) ?? state}`,
-  built: ({ release, commit }) => `${short(release)} was built here, from commit ${short(commit)}`,
+  edge: ({ edge, state, release }) => `${shortId(release)} ${edgeText(Number(edge)) ?? state}`,
+  built: ({ release, commit }) => `${shortId(release)} was built here, from commit ${shortId(commit)}`,
   'not-built': ({ release, message }) =>
-    `${short(release)} is not built here, and taken as it was signed: ${message}`,
+    `${shortId(release)} was not built locally; using the signed build: ${message}`,
   shadowed: ({ release, shadow, inconclusive, why }) =>
-    `${short(release)} shadow ${shadowOutcome(String(shadow), inconclusive === true)}${why ? `: ${why}` : ''}`,
+    `${shortId(release)} shadow ${shadowOutcome(String(shadow), inconclusive === true)}${why ? `: ${why}` : ''}`,
   alarm: ({ code, text }) => `${code}: ${text}`,
-  over: ({ code }) => `${code} is over`,
-  'app-exited': ({ code, signal }) => `the app ended ${signal ? `by ${signal}` : `with ${code}`}`,
-  'watchdog-missed': () => 'the app gives no sign of life',
-  'took-back': () => 'the old version serves again',
-  'release-refused': ({ release, message }) => `${short(release)} is refused: ${message}`,
-  'state-not-moved': ({ text }) => `the state is not moved: ${text}`,
+  over: ({ code }) => `${code} cleared`,
+  'app-exited': ({ code, signal }) => `the app exited ${signal ? `on ${signal}` : `with ${code}`}`,
+  'watchdog-missed': () => 'the app missed its watchdog deadline',
+  'took-back': () => 'rolled back to the previous version',
+  'release-refused': ({ release, message }) => `${shortId(release)} was rejected: ${message}`,
+  'state-not-moved': ({ text }) => `the state was not migrated: ${text}`,
   'hook-failed': ({ when, text }) => `[hooks] ${when}: ${text}`,
-  'start-refused': ({ message }) => `the app is not started: ${message}`,
-  'not-started': ({ message }) => `the app is not started: ${message}`,
-  'no-daemon': ({ text }) => `no daemon comes: ${text}`,
-  'config-not-in-force': ({ message }) => `the configuration is not in force: ${message}`,
+  'start-refused': ({ message }) => `the app was not started: ${message}`,
+  'not-started': ({ message }) => `the app was not started: ${message}`,
+  'no-daemon': ({ text }) => `the daemon did not start: ${text}`,
+  'config-not-in-force': ({ message }) => `the configuration was not applied: ${message}`,
   'owner-not-changed': ({ message }) => `${message}`,
   'runtime-cache-removed': ({ path }) => `removed an unsigned runtime cache: ${path}`,
   'era-unsupported': ({ text }) => `${text}`
 }
 
-/** A log for a terminal: one line of words for what matters, with the time of the day. */
+/** Creates a log that prints each notable event as a readable line with the time of day. */
 export function terminalLog(out: Sink, wallMs: () => number): Log {
   return (event, facts = {}) => {
-    const say = Object.hasOwn(told, event) ? told[event] : undefined
-    if (say === undefined) return
+    const format = Object.hasOwn(formatters, event) ? formatters[event] : undefined
+    if (format === undefined) return
     const time = new Date(wallMs()).toTimeString().slice(0, 8)
-    out.write(`${time}  ${escapeText(say(facts))}\n`)
+    out.write(`${time}  ${escapeText(format(facts))}\n`)
   }
 }
 
-function short(release: unknown): string {
+function shortId(release: unknown): string {
   return typeof release === 'string' ? release.slice(0, 8) : 'the node'
 }

@@ -1,3 +1,4 @@
+/** Reports how the app is deployed: its user, limits, parameters, last shadow and failures. */
 import type { Disk } from '../../base/ports.ts'
 import { readRunSpec } from '../../host/app/runspec.ts'
 import type { Failure } from '../../host/diagnostics/failures.ts'
@@ -10,21 +11,21 @@ import { readShadowReport, showShadowReport } from '../../host/shadow/report.ts'
 import { paramsInForce, type ParamsInForce } from './params.ts'
 import { detailLines } from './failure-details.ts'
 
-/** What holds the app of this node, and what a shadow found of the release it is about. */
+/** The `machine` field of the status response. */
 export interface MachineView {
-  /** Whom the app runs as; null: as the daemon itself, so that nothing keeps the two apart. */
+  /** The app's user. Null if it runs as the daemon's user, without isolation. */
   readonly user: string | null
-  /** The operator's command stands in place of the release's. */
+  /** Whether the operator's command overrides the release's. */
   readonly overridden: boolean
-  /** Why the configuration is not in force; null or absent: it is. */
+  /** The reason the configuration could not be applied, if any. */
   readonly configFault?: string | null
   /** Null: nothing is installed, or its run spec cannot be read. */
   readonly limits: LimitsView | null
-  /** The last shadow of the release under way, else of the one that runs; lines for people. */
+  /** The formatted shadow report of the next release, or else of the running one. */
   readonly shadow: readonly string[]
   /** Recent failures on this machine, oldest first. */
   readonly failures?: readonly Failure[]
-  /** In force; null: the app takes none. */
+  /** The active parameters, or null if the app has none. */
   readonly params: ParamsInForce | null
 }
 
@@ -37,31 +38,29 @@ export interface MachineParts {
   readonly configFault: () => string | null
 }
 
-/** Releases that a view is about. */
 export interface MachineNames {
   readonly running: string | null
   readonly next: string | null
 }
 
-/** Looked for once: what a machine can do stays as it is while a daemon runs. */
-let known: ReturnType<typeof findMeans> | null = null
+/** Probed once, because capabilities do not change while the daemon runs. */
+let cachedCapabilities: ReturnType<typeof findMeans> | null = null
 
-/** Looks at the run spec, the means of this machine and the report. */
 export async function machineView(
   { disk, home, user, launcherPid, configFault, failures }: MachineParts,
-  names: MachineNames
+  releases: MachineNames
 ): Promise<MachineView> {
-  const { running, next } = names
-  const about = next ?? running
-  const spec = running === null ? null : await specOf(disk, home, running)
-  const means = await (known ??= findMeans({ look: true }))
+  const { running, next } = releases
+  const subject = next ?? running
+  const spec = running === null ? null : await readSpecIfPresent(disk, home, running)
+  const capabilities = await (cachedCapabilities ??= findMeans({ look: true }))
   const group = (await isGrouped(launcherPid)) ? home.path : null
   return {
     user: user?.name ?? null,
     overridden: spec?.overridden ?? false,
     configFault: configFault(),
-    limits: spec === null ? null : limitsOf(spec.limits, { ...means, cgroup: group }, user),
-    shadow: about === null ? [] : await shadowLines(disk, home, about, next !== null),
+    limits: spec === null ? null : limitsOf(spec.limits, { ...capabilities, cgroup: group }, user),
+    shadow: subject === null ? [] : await shadowLines(disk, home, subject, next !== null),
     failures: failures(),
     params: await paramsInForce(disk, home, running)
   }
@@ -71,14 +70,14 @@ export async function machineView(
 async function shadowLines(disk: Disk, home: Home, release: string, detailed: boolean) {
   const report = await readShadowReport(disk, home.path, release)
   if (report === null) {
-    const isOff = (await specOf(disk, home, release))?.shadow.policy === 'off'
+    const isOff = (await readSpecIfPresent(disk, home, release))?.shadow.policy === 'off'
     return isOff ? ['shadow skipped: the release turns it off'] : []
   }
   const details = detailed && report.shadow === 'unavailable' ? detailLines(report) : []
   return [...showShadowReport(report), ...details]
 }
 
-async function specOf(disk: Disk, home: Home, release: string) {
+async function readSpecIfPresent(disk: Disk, home: Home, release: string) {
   const path = home.runSpec(release)
   return (await disk.stat(path))?.type === 'file' ? await readRunSpec(disk, path) : null
 }

@@ -5,7 +5,7 @@ const commandGraceMs = 60_000
 /** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */
 const launcherGraceMs = 3_690_000
 
-/** `ota-node` on this process. */
+/** Runs `ota-node` in this process. */
 export async function nodeMain(): Promise<void> {
   const isLauncher = process.argv.includes('run')
   const graceMs = isLauncher ? launcherGraceMs : commandGraceMs

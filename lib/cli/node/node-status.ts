@@ -6,18 +6,18 @@ import type { MachineView } from './machine.ts'
 import type { OwnView } from './own/view.ts'
 import type { SlotView } from './slot.ts'
 
-/** What the control socket answers to `status`. */
+/** The response to `GET /status` on the control socket. */
 export interface NodeStatus extends StatusView {
-  /** The slot of its invite; null in an open network, or without an invite. */
+  /** Null in an open network or without an invite. */
   readonly slot: SlotView | null
-  /** Mirrors of the configuration; absent where there are none. */
+  /** The configured mirrors, if any. */
   readonly mirrors?: readonly MirrorView[]
-  /** The fleet has completed a newer release than what runs here. */
+  /** Set if the fleet has completed a newer release than the running one. */
   readonly behind?: BehindView | null
-  /** What this machine holds the app to, and what the last shadow found; absent: not asked. */
+  /** The app's isolation, limits and last shadow report. */
   readonly machine?: MachineView
   /** Older daemons omit it. */
   readonly failures?: readonly Failure[]
-  /** The daemon's own network; null: it is kept new by its package alone. */
+  /** Null if self-update is not configured. */
   readonly self?: OwnView | null
 }

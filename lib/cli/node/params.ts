@@ -1,3 +1,4 @@
+/** Reports the app's active parameters and how a release would change them. */
 import { isOtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { comingParams, paramsOf } from '../../host/app/params.ts'
@@ -9,14 +10,13 @@ import type { ParamValue, ParamValues } from '../../records/ota-json/types.ts'
 /** Parameters of the app by name. */
 export type ParamsInForce = Readonly<Record<string, ParamValue>>
 
-/** What a release does to the parameters in force here. */
 export interface ParamsChange {
   readonly changes: readonly { readonly name: string; readonly from: string; readonly to: string }[]
-  /** Why this node does not take them, with the path; null: it does. */
+  /** The reason this node rejects the parameters, including the path, or null. */
   readonly refused: string | null
 }
 
-/** Null where nothing runs, or what runs takes none. */
+/** Returns null if no release is running or it has no parameters. */
 export async function paramsInForce(
   disk: Disk,
   home: Home,
@@ -26,7 +26,7 @@ export async function paramsInForce(
   return values === null ? null : Object.fromEntries(values)
 }
 
-/** Null where the release is not fetched yet, runs already, or takes no parameters. */
+/** Returns null if the release is not downloaded, is already running, or has no parameters. */
 export async function paramsChange(
   disk: Disk,
   home: Home,
@@ -39,14 +39,14 @@ export async function paramsChange(
     if (ota.params.size === 0) return null
     const before = running === null ? null : await paramsOf(disk, home, running)
     const next = await comingParams(disk, home, { release: about, ota, from: running })
-    return { changes: changesOf(before ?? new Map(), next), refused: null }
+    return { changes: describeChanges(before ?? new Map(), next), refused: null }
   } catch (error) {
     if (isOtaError(error)) return { changes: [], refused: error.message }
     throw error
   }
 }
 
-function changesOf(before: ParamValues, next: ParamValues): ParamsChange['changes'] {
+function describeChanges(before: ParamValues, next: ParamValues): ParamsChange['changes'] {
   return changedParams(before, next).map((name) => ({
     name,
     from: showParam(before.get(name)),

@@ -3,17 +3,17 @@ import type { Disk, Log } from '../../base/ports.ts'
 import { SerialQueue } from '../../base/queue.ts'
 import type { PassiveStore } from '../../gossip/door/passive.ts'
 
-/** Far above what 256 addresses need; a longer file is not ours. */
+/** Far more than 256 addresses need. A larger file is ignored. */
 const bytesMax = 65_536
 
 /**
- * The peers a node knew, one `HOST:PORT#KEY` per line in `daemon/peers`. It is a cache: whatever is
- * wrong with it, the node starts without, and a file that cannot be written is said and no more.
+ * Opens the cache of known peers, one `HOST:PORT#KEY` per line. Read and write errors are only
+ * logged, because the node can start without it.
  */
 export async function passiveOf(disk: Disk, log: Log, path: string): Promise<PassiveStore> {
-  const failed = (error: unknown): void => log('peers-file', { path, error: String(error) })
+  const logError = (error: unknown): void => log('peers-file', { path, error: String(error) })
   const bytes = await disk.read(path).catch((error: unknown) => {
-    failed(error)
+    logError(error)
     return null
   })
   const text = bytes === null || bytes.byteLength > bytesMax ? '' : toText(bytes)
@@ -22,7 +22,7 @@ export async function passiveOf(disk: Disk, log: Log, path: string): Promise<Pas
     kept: text.split('\n').filter((line) => line !== ''),
     keep: (peers) => {
       const content = fromText(peers.map((peer) => `${peer}\n`).join(''))
-      queue.run(() => disk.writeDurable(path, content)).catch(failed)
+      queue.run(() => disk.writeDurable(path, content)).catch(logError)
     }
   }
 }

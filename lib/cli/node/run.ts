@@ -1,3 +1,4 @@
+/** The long-running commands: `run`, `daemon` and `seed`. */
 import { resolve } from 'node:path'
 import { fileURLToPath } from 'node:url'
 import { EXIT } from '../../base/codes.ts'
@@ -13,16 +14,16 @@ import { dropInWarnings, type Layer } from './config/layers.ts'
 import type { NodeConfig } from './config/schema.ts'
 import type { LaunchConfig } from '../../host/launcher/config.ts'
 
-/** The configuration of this call: flags over environment over files. */
-async function configured(context: Context): Promise<Configured> {
+/** Flags override the environment, which overrides files. */
+async function loadConfig(context: Context): Promise<Configured> {
   const { file, named } = configFileOf(context)
   const { env } = context.terminal
-  return await readConfig({ file, named, env, flags: layerOf(context) })
+  return await readConfig({ file, named, env, flags: flagsToLayer(context) })
 }
 
-function layerOf({ flags }: Context): Layer {
+function flagsToLayer({ flags }: Context): Layer {
   const bootstrap = flags.text('bootstrap')
-  const isWord = bootstrap === 'public' || bootstrap === 'none'
+  const isKeyword = bootstrap === 'public' || bootstrap === 'none'
   const peers = flags.list('peers').flatMap((list) => list.split(','))
   const listen = flags.list('listen')
   const mirrors = flags.list('mirror')
@@ -39,7 +40,7 @@ function layerOf({ flags }: Context): Layer {
       host: flags.text('host') ?? undefined,
       port: flags.count('port', 0, 65_535) ?? undefined,
       peers: peers.length === 0 ? undefined : peers,
-      bootstrap: bootstrap === null || isWord ? (bootstrap ?? undefined) : bootstrap.split(','),
+      bootstrap: bootstrap === null || isKeyword ? (bootstrap ?? undefined) : bootstrap.split(','),
       rendezvous: flags.has('rendezvous') ? true : undefined
     }
   }
@@ -48,31 +49,33 @@ function layerOf({ flags }: Context): Layer {
 /** `ota-node run`: this process becomes the launcher. */
 export async function run(context: Context): Promise<Outcome> {
   const home = homeOf(context)
-  const { config } = await configured(context)
+  const { config } = await loadConfig(context)
   if (config.network === null && config.invite === null) {
-    throw new OtaError('CONFIG_INVALID', 'no network is named', {
+    throw new OtaError('CONFIG_INVALID', 'no network is configured', {
       hint: 'give --network JOIN or --invite FILE, or run: ota-node join JOIN'
     })
   }
   if (context.dryRun) return { message: `would run the home ${home}` }
   const { daemonFlags, runLauncher } = await import('../../host/launcher/run.ts')
   const script = fileURLToPath(new URL('../../../bin/ota-node.js', import.meta.url))
-  const words = [script, 'daemon', ...daemonWords(context, home)]
-  const log = await logOf(context)
+  const args = [script, 'daemon', ...daemonArgs(context, home)]
+  const log = await createLog(context)
   await logIgnoredDropIns(context, log)
-  const program = [process.execPath, ...daemonFlags, ...words]
-  const { user, addresses } = await launched(config, home)
-  const own = hasOwn(config) ? { script, version: VERSION } : null
-  const exit = await runLauncher({ home, daemon: program, user, addresses, own }, log)
+  const program = [process.execPath, ...daemonFlags, ...args]
+  const { user, addresses } = await resolveLaunchPolicy(config, home)
+  const selfUpdate = hasOwn(config) ? { script, version: VERSION } : null
+  const exit = await runLauncher({ home, daemon: program, user, addresses, own: selfUpdate }, log)
   if (exit === 0) return {}
-  // The daemon has said why, on the same stderr.
+  // The daemon has already printed the error to the shared stderr.
   return { code: exit === EXIT.ERA_UNSUPPORTED ? 'ERA_UNSUPPORTED' : 'CONFIG_INVALID' }
 }
 
-type Launched = Required<Pick<LaunchConfig, 'user' | 'addresses'>>
+type LaunchPolicy = Required<Pick<LaunchConfig, 'user' | 'addresses'>>
 
-/** What the launcher itself may be asked for; it takes no word of the daemon for it. */
-async function launched({ app }: NodeConfig, home: string): Promise<Launched> {
+/**
+ * Resolves the app's user and allowed addresses. The launcher never trusts the daemon for these.
+ */
+async function resolveLaunchPolicy({ app }: NodeConfig, home: string): Promise<LaunchPolicy> {
   const { addresses } = app
   if (app.user === null) return { user: null, addresses }
   const { findUser } = await import('../../host/rights/user.ts')
@@ -83,42 +86,42 @@ async function launched({ app }: NodeConfig, home: string): Promise<Launched> {
     return { user: await withHomeAccess(user, home), addresses }
   }
   throw new OtaError('CONFIG_INVALID', `[app] user = "${app.user}" needs a launcher run by root`, {
-    hint: 'run it as root, or leave [app] user out: then app and daemon are one user'
+    hint: 'run as root, or remove [app] user to run the app as the same user as the daemon'
   })
 }
 
-/** Flags with paths: the daemon runs in the home, so it gets them whole. */
-const paths = ['--home', '--config', '--invite']
+/** These are passed as absolute paths, because the daemon's working directory is the home. */
+const pathFlags = ['--home', '--config', '--invite']
 
-/** The words of this call as the daemon takes them. */
-function daemonWords(context: Context, home: string): readonly string[] {
+/** Converts the arguments of `run` to those of `daemon`. */
+function daemonArgs(context: Context, home: string): readonly string[] {
   const { argv } = context.terminal
   const end = argv.indexOf('--')
-  const typed = end < 0 ? argv : argv.slice(0, end)
-  const at = typed.indexOf('run')
-  const others = withoutFlags([...typed.slice(0, at), ...typed.slice(at + 1)], paths)
+  const args = end < 0 ? argv : argv.slice(0, end)
+  const runIndex = args.indexOf('run')
+  const others = withoutFlags([...args.slice(0, runIndex), ...args.slice(runIndex + 1)], pathFlags)
   const invite = context.flags.text('invite')
   const config = context.config === null ? [] : ['--config', resolve(context.config)]
-  const invited = invite === null ? [] : ['--invite', resolve(invite)]
+  const inviteArgs = invite === null ? [] : ['--invite', resolve(invite)]
   const command = end < 0 ? [] : argv.slice(end)
-  return [...others, '--home', home, ...config, ...invited, ...command]
+  return [...others, '--home', home, ...config, ...inviteArgs, ...command]
 }
 
 /** `ota-node daemon`. */
 export async function daemon(context: Context): Promise<Outcome> {
-  const { config, origins } = await configured(context)
+  const { config, origins } = await loadConfig(context)
   const { runDaemon } = await import('./daemon.ts')
   const { signal, rest } = context
-  await runDaemon(homeOf(context), config, { log: await logOf(context), signal, rest, origins })
+  await runDaemon(homeOf(context), config, { log: await createLog(context), signal, rest, origins })
   return {}
 }
 
 /** `ota-node seed`. */
 export async function seed(context: Context): Promise<Outcome> {
-  const { config } = await configured(context)
+  const { config } = await loadConfig(context)
   const { runSeeder } = await import('./seed.ts')
   const { signal, out } = context
-  const log = await logOf(context)
+  const log = await createLog(context)
   await logIgnoredDropIns(context, log)
   await runSeeder(homeOf(context), config, {
     log,
@@ -129,8 +132,8 @@ export async function seed(context: Context): Promise<Outcome> {
   return {}
 }
 
-/** JSON lines on stderr, for journald and people with jq; words for who sits at a terminal. */
-async function logOf({ terminal, out }: Context): Promise<Log> {
+/** Logs to stderr: readable lines on a terminal, JSON lines otherwise. */
+async function createLog({ terminal, out }: Context): Promise<Log> {
   const { realClock } = await import('../../host/clock.ts')
   const clock = realClock()
   if (terminal.stderr.isTTY === true && !out.options.json && !out.options.verbose) {

@@ -13,97 +13,97 @@ import { aborted } from './daemon.ts'
 import { takerOf } from './mirrors.ts'
 import { Parts, readGround, storeOf, wireOf, type Ground } from './ground.ts'
 
-/** Releases of each channel that a seeder carries whole. */
-const carriedMost = 3
+/** Number of releases per channel that a seeder stores in full. */
+const releasesPerChannel = 3
 
 /**
- * Carries statements, evidence and bytes of a network and runs no app: every platform of the newest
- * releases of every channel. Resolves when `signal` fires.
+ * Seeds a network's statements, evidence and latest releases, for all channels and platforms,
+ * without running an app. Resolves when `signal` aborts.
  */
 export async function runSeeder(
   home: string,
   config: NodeConfig,
-  given: {
+  options: {
     readonly log: Log
     readonly signal: AbortSignal
     readonly onOpen: (address: string | null) => void
   }
 ): Promise<void> {
-  const { log, signal, onOpen } = given
-  const ground = await readGround(home, config, log)
-  const parts = new Parts(async (own) => {
-    const { clock, disk, authority, pool } = ground
+  const { log, signal, onOpen } = options
+  const context = await readGround(home, config, log)
+  const resources = new Parts(async (own) => {
+    const { clock, disk, authority, pool } = context
     own(trackAuthority(pool, authority))
     const path = join(home, 'evidence')
     const evidence = own(await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() }))
-    const store = own(storeOf(ground))
+    const store = own(storeOf(context))
     await store.ready()
-    const wire = own(await wireOf(ground, { running: () => null }))
-    const carrier = own(new Carrier(ground, store))
+    const wire = own(await wireOf(context, { running: () => null }))
+    const downloader = own(new ReleaseDownloader(context, store))
     const onChange = (): void => void evidence.write().catch(inBackground)
     await own(new Replication({ clock, authority, pool, store, wire }, { onChange })).ready()
     await wire.ready()
     onOpen(wire.address())
-    carrier.open()
-    own(ground.mirrors)
-    await ground.mirrors.ready()
-    ground.mirrors.follow(takerOf(ground, wire))
+    downloader.open()
+    own(context.mirrors)
+    await context.mirrors.ready()
+    context.mirrors.follow(takerOf(context, wire))
   })
   try {
-    await parts.ready()
+    await resources.ready()
     await aborted(signal)
   } finally {
-    await parts.close()
+    await resources.close()
   }
 }
 
 /** Downloads the newest releases of every channel. */
-class Carrier {
-  readonly #ground: Ground
+class ReleaseDownloader {
+  readonly #context: Ground
   readonly #store: Store
   readonly #stop = new AbortController()
-  readonly #done = new Set<string>()
+  readonly #scheduled = new Set<string>()
   readonly #downloads = new SerialQueue()
-  #unlisten: () => void = () => undefined
+  #unsubscribe: () => void = () => undefined
 
-  constructor(ground: Ground, store: Store) {
-    this.#ground = ground
+  constructor(context: Ground, store: Store) {
+    this.#context = context
     this.#store = store
   }
 
   open(): void {
-    this.#unlisten = this.#ground.authority.onChange(() => this.#follow())
-    this.#follow()
+    this.#unsubscribe = this.#context.authority.onChange(() => this.#scheduleLatest())
+    this.#scheduleLatest()
   }
 
   async close(): Promise<void> {
-    this.#unlisten()
+    this.#unsubscribe()
     this.#stop.abort()
     await this.#downloads.idle()
   }
 
-  #follow(): void {
+  #scheduleLatest(): void {
     if (this.#stop.signal.aborted) return
-    const { believed } = this.#ground.authority
+    const { believed } = this.#context.authority
     const perChannel = new Map<string, number>()
     for (const { body } of believed.releases) {
       const count = (perChannel.get(body.channel) ?? 0) + 1
       perChannel.set(body.channel, count)
-      if (count <= carriedMost) for (const artifact of body.artifacts) this.#carry(artifact)
+      if (count <= releasesPerChannel) for (const artifact of body.artifacts) this.#schedule(artifact)
     }
   }
 
-  #carry(artifact: Artifact): void {
+  #schedule(artifact: Artifact): void {
     const name = toName(artifact.tree.key)
-    if (this.#done.has(name)) return
-    this.#done.add(name)
+    if (this.#scheduled.has(name)) return
+    this.#scheduled.add(name)
     // Expected failures are retried by `#fetch`; any other ends the process.
     void this.#downloads.run(() => this.#fetch(artifact, name))
   }
 
-  /** The tree is laid out once, so that the whole core can be made from it, and then let go. */
+  /** Unpacks the tree into a temporary folder so that the full core can be rebuilt from it. */
   async #fetch(artifact: Artifact, name: string): Promise<void> {
-    const { disk, log, home, clock } = this.#ground
+    const { disk, log, home, clock } = this.#context
     const into = join(home, 'tmp', name)
     try {
       const { signal } = this.#stop
@@ -114,15 +114,15 @@ class Carrier {
         const result = await this.#store.rebuild(artifact, into)
         log('carrying', { core: name, result })
       }
-      // Where the encoder differs, or the lot fell otherwise, the blocks themselves are taken.
+      // Download the blocks if the rebuild differed (another encoder) or sparse seeding skipped it.
       await this.#store.fetchCore(artifact.tree, { signal })
       if (artifact.patch !== null) await this.#store.fetchCore(artifact.patch, { signal })
     } catch (error) {
       if (this.#stop.signal.aborted) return
       if (!isOtaError(error)) throw error
       log('carry-failed', { core: name, code: error.code, message: error.message })
-      this.#done.delete(name)
-      clock.after(10_000, () => this.#follow())
+      this.#scheduled.delete(name)
+      clock.after(10_000, () => this.#scheduleLatest())
     } finally {
       await disk.remove(into)
     }

@@ -16,30 +16,30 @@ const runFlags: FlagTable = {
   mirror: { type: 'list' }
 }
 
-const network = `
-  --network JOIN             what "ota-publish join" prints; or --invite
-  --invite FILE --slot N     be a member: take part in the measurement; the slot is drawn by default
-  --peers HOST:PORT#KEY,...  dialled always
-  --bootstrap HOST:PORT,...  instead of the public DHT; none: peers only
-  --rendezvous               let others begin at this node, where there is no DHT
+const networkFlagsHelp = `
+  --network JOIN             the output of "ota-publish join"; or use --invite
+  --invite FILE --slot N     join as a member, whose reports count; the default slot is random
+  --peers HOST:PORT#KEY,...  peers to always connect to
+  --bootstrap HOST:PORT,...  use these instead of the public DHT; none: use only --peers
+  --rendezvous               let other nodes bootstrap from this one when there is no DHT
   --host ADDRESS --port N    where to listen for peers
-  --mirror URL|DIR           asked where no peer gives anything; several: once for each`
+  --mirror URL|DIR           fallback when no peer has the data; repeatable`
 
-/** Commands that stay: the launcher, the daemon it starts, and the seeder. */
+/** Help and flags of the long-running commands: launcher, daemon and seeder. */
 export const stayers: readonly Command[] = [
   {
     name: 'run',
     usage: `Usage: ota-node run [--network JOIN | --invite FILE] [FLAG]... [-- COMMAND [ARG]...]
 
-Runs the app of the newest release of a network and keeps it new. The launcher holds the public
-ports; a daemon below it decides. COMMAND replaces the start line of the release. What stands in the
-configuration of the home need not be given.${network}
-  --listen NAME=tcp:ADDR:PORT  where the app serves, by a name in "listen" of its ota.json
+Runs a network's app and keeps it up to date. The launcher owns the public ports and starts a daemon
+that manages upgrades. COMMAND overrides the release's start command. Flags override the home's
+configuration.${networkFlagsHelp}
+  --listen NAME=tcp:ADDR:PORT  address for a listener named under "listen" in ota.json
   --channel C                default stable
-  --level L                  auto; stage: fetch, then wait for "apply"; notify: only tell
+  --level L                  auto; stage: download, then wait for "apply"; notify: only report
 
 Example:
-    $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080
+  $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080
 `,
     flags: runFlags,
     args: { min: 0, max: 0, what: 'nothing' },
@@ -48,7 +48,7 @@ Example:
   },
   {
     name: 'daemon',
-    usage: 'Usage: ota-node daemon\n\nStarted by ota-node run, not by hand.\n',
+    usage: 'Usage: ota-node daemon\n\nInternal command, started by ota-node run.\n',
     flags: runFlags,
     args: { min: 0, max: 0, what: 'nothing' },
     rest: true,
@@ -58,10 +58,10 @@ Example:
     name: 'seed',
     usage: `Usage: ota-node seed [--network JOIN | --invite FILE] [FLAG]...
 
-Carries statements, evidence and bytes of a network for others, and runs no app.${network}
+Serves a network's statements, evidence and releases to peers without running the app.${networkFlagsHelp}
 
 Example:
-    $ ota-node seed --network JOIN --port 49737
+  $ ota-node seed --network JOIN --port 49737
 `,
     flags: runFlags,
     args: { min: 0, max: 0, what: 'nothing' },

@@ -10,7 +10,7 @@ import { stayers } from './stayers.ts'
 import { usage } from './usage.ts'
 import { words } from './words/index.ts'
 
-const version: Command = {
+const versionCommand: Command = {
   name: 'version',
   usage: 'Usage: ota-node version\n',
   flags: {},
@@ -21,7 +21,7 @@ const version: Command = {
   }
 }
 
-/** The program `ota-node`: one table for dispatch, help and "did you mean". */
+/** The `ota-node` command table, used for dispatch, help and suggestions. */
 export function nodeProgram(): Program {
   const commands = [
     join,
@@ -32,7 +32,7 @@ export function nodeProgram(): Program {
     ...configs,
     ...services,
     doctor,
-    version
+    versionCommand
   ]
   return { name: 'ota-node', version: VERSION, usage, commands, hasHomes: true }
 }

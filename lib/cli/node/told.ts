@@ -9,45 +9,45 @@ import type { NodeConfig } from './config/schema.ts'
 import { joinOfInvite, readInvite } from './invite.ts'
 import { networkOf } from './offline/belief.ts'
 
-type Asked = Pick<NodeConfig, 'network' | 'invite' | 'slot'>
+type NetworkSettings = Pick<NodeConfig, 'network' | 'invite' | 'slot'>
 
-/** Which network a home follows, and by what it takes its slot there. */
+/** The network a home follows, and the invite it enrols with. */
 export interface Told {
   readonly join: Join
   readonly invite: InviteFile | null
 }
 
 /**
- * Reads what a configuration says of its network. `CONFIG_INVALID` for none, or for an invite that
- * no restart makes better; `WRONG_NETWORK` for one of another network.
+ * Determines the network from the configuration. Throws `CONFIG_INVALID` if there is none or the
+ * invite is unusable, and `WRONG_NETWORK` if invite and join string disagree.
  */
 export async function readTold(
   disk: Disk,
   home: string,
-  { config, nowMs }: { readonly config: Asked; readonly nowMs: number }
+  { config, nowMs }: { readonly config: NetworkSettings; readonly nowMs: number }
 ): Promise<Told> {
-  const invite = await inviteOf(disk, home, { config, nowMs })
-  const told = config.network === null ? null : parseJoin(config.network)
-  const join = told ?? (invite === null ? await heldBy(disk, home, config) : joinOfInvite(invite))
+  const invite = await loadInvite(disk, home, { config, nowMs })
+  const configured = config.network === null ? null : parseJoin(config.network)
+  const join = configured ?? (invite === null ? await joinFromHome(disk, home, config) : joinOfInvite(invite))
   if (join === null) {
-    throw new OtaError('CONFIG_INVALID', 'no network is named', {
+    throw new OtaError('CONFIG_INVALID', 'no network is configured', {
       hint: 'give --network JOIN or --invite FILE, or run: ota-node join JOIN'
     })
   }
   if (invite === null || equal(invite.invite.network, join.network)) return { join, invite }
-  throw new OtaError('WRONG_NETWORK', `the invite is of another network than the join string`, {
-    hint: 'ask who invites for this network for an invite'
+  throw new OtaError('WRONG_NETWORK', 'the invite and the join string are for different networks', {
+    hint: 'ask for an invite for this network'
   })
 }
 
-/** Null without one, and where it was used: an invite is a secret, and whoever is in deletes it. */
-async function inviteOf(
+/** Returns null if no invite is configured, or if the secret file was deleted after enrolment. */
+async function loadInvite(
   disk: Disk,
   home: string,
-  { config, nowMs }: { readonly config: Asked; readonly nowMs: number }
+  { config, nowMs }: { readonly config: NetworkSettings; readonly nowMs: number }
 ): Promise<InviteFile | null> {
   if (config.invite === null) return null
-  // In a file the path is the operator's; a relative one starts at the home.
+  // A relative path in the configuration is resolved against the home.
   const path = resolve(home, config.invite)
   const isMember = (await disk.stat(within(home, 'daemon', 'keys', 'membership'))) !== null
   if (isMember && (await disk.stat(path)) === null) return null
@@ -62,8 +62,8 @@ async function inviteOf(
   }
 }
 
-/** For who was let in by an invite that is gone: the network of the statements that are here. */
-async function heldBy(disk: Disk, home: string, { invite }: Asked): Promise<Join | null> {
+/** Once the invite is deleted, the home's stored statements identify the network. */
+async function joinFromHome(disk: Disk, home: string, { invite }: NetworkSettings): Promise<Join | null> {
   const network = invite === null ? null : await networkOf(disk, home)
   return network === null ? null : { network, checkpoint: null }
 }

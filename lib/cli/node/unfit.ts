@@ -4,7 +4,6 @@ import { comingParams } from '../../host/app/params.ts'
 import { makeRunSpec, readOtaJson, type Facts, type LocalApp } from '../../host/app/runspec.ts'
 import type { Home } from '../../host/files/home.ts'
 
-/** What is looked at to say why a release is not for this machine. */
 export interface UnfitParts {
   readonly disk: Disk
   readonly home: Home
@@ -13,8 +12,8 @@ export interface UnfitParts {
 }
 
 /**
- * What a release asks for that is not here, in words, from the tree that lies in the home; "" where
- * the tree is gone, or the reason is not one of these.
+ * Explains why an unpacked release cannot run on this machine. Returns "" if its requirements,
+ * parameters and state schema give no reason.
  */
 export async function unfitText(
   release: string,
@@ -26,13 +25,13 @@ export async function unfitText(
     const pointer = await home.pointer()
     await comingParams(disk, home, { release, ota, from: pointer?.release ?? null })
     const { schema, from } = ota.state
-    const here = Number(pointer?.gen.split('-')[0])
-    if (Number.isSafeInteger(here) && here !== schema && !from.includes(here)) {
-      const known = from.length === 0 ? 'none' : from.join(', ')
-      return `its state schema ${schema} comes from ${known}, and ${here} is here`
+    const current = Number(pointer?.gen.split('-')[0])
+    if (Number.isSafeInteger(current) && current !== schema && !from.includes(current)) {
+      const sources = from.length === 0 ? 'none' : from.join(', ')
+      return `its state schema ${schema} migrates from ${sources}, but this node has ${current}`
     }
-    if (here !== schema && local.migrations === 'refuse') {
-      return `it moves state from schema ${here} to ${schema}, and [policy] migrations is "refuse"`
+    if (current !== schema && local.migrations === 'refuse') {
+      return `it migrates from schema ${current} to ${schema}, but [policy] migrations is "refuse"`
     }
     return ''
   } catch (error) {

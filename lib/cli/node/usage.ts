@@ -1,47 +1,47 @@
-/** What `ota-node help` prints: what there is. How it is called stands on the page of each. */
+/** The overview printed by `ota-node help`. */
 export const usage = `Usage: ota-node COMMAND [FLAG]...
 
-Runs the newest release of an app, keeps it new, and takes back what fails.
+Runs an app, keeps it up to date, and rolls back failed upgrades.
 
-Begin
-  join JOIN|INVITE         make this home a member of a network
-  run                      run the app, and keep it new
-  seed                     carry statements and bytes for others, run no app
-  install, uninstall       the systemd unit of this home
-  doctor                   what this machine can and cannot do
+Set up
+  join JOIN|INVITE         configure this home for a network
+  run                      run the app and keep it up to date
+  seed                     serve releases to peers without the app
+  install, uninstall       manage this home's systemd unit
+  doctor                   check this machine for problems
 
-Look
-  status                   what runs and what comes next
-  why [RELEASE]            why it is, or is not, installed here
-  check                    ask the peers now
-  history                  what this node did
-  logs [-f]                the app's output
-  versions                 what the fleet runs
-  metrics                  the state as Prometheus text
+Inspect
+  status                   show the running and the next release
+  why [RELEASE]            explain why a release is or is not installed
+  check                    ask peers for updates now
+  history                  show the upgrade history
+  logs [-f]                show the app's output
+  versions                 show the versions across the fleet
+  metrics                  print Prometheus metrics
 
-Say no, and yes
-  hold, unhold             take no new release for a while
-  pin, unpin RELEASE       take no other release than this one
-  skip, unskip RELEASE     pass one over
-  apply [RELEASE]          say yes to a release; --now: out of its turn
-  vote RELEASE yes|no      where a release asks for votes
-  rollback                 go back to the version before
-  keep                     stay on what runs, where an upgrade is stuck
-  quarantine ls | clear    what is kept from starting here
-  gc                       remove the version before
-  quit                     end app and node; --keep-app: the node alone
+Control upgrades
+  hold, unhold             suspend or resume upgrades
+  pin, unpin RELEASE       accept only this release
+  skip, unskip RELEASE     skip one release
+  apply [RELEASE]          approve a release; --now: install immediately
+  vote RELEASE yes|no      vote on a release
+  rollback                 roll back to the previous version
+  keep                     keep the running release after a stuck upgrade
+  quarantine ls | clear    list or clear quarantined releases
+  gc                       remove the previous version
+  quit                     stop app and node; --keep-app: only the node
 
-Also
-  config show | check      every setting, and who set it; what is wrong with it
-  label NAME=VALUE         labels of this node
-  verify FILE|DIR          judge statements, invites or installed files offline
-  trust                    what this node believes, as JSON
-  import, export           releases as one file, for whom nobody reaches
+Other
+  config show | check      print or validate the configuration
+  label NAME=VALUE         set this node's labels
+  verify FILE|DIR          verify statements, invites or installed files
+  trust                    print the trust state as JSON
+  import, export           transfer releases to offline nodes as files
   version
 
-One home holds one app: --home DIR, or $XDG_STATE_HOME/upswell/node. Every command takes --json.
-What else it takes, with an example: ota-node help COMMAND
+Each app has its own home: --home DIR, or $XDG_STATE_HOME/upswell/node. Every command takes --json.
+For flags and examples: ota-node help COMMAND
 
 Example:
-    $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080
+  $ ota-node run --invite demo.invite --listen http=tcp:127.0.0.1:8080
 `

@@ -15,23 +15,23 @@ import type { NodeStatus } from './node-status.ts'
 import type { SlotView } from './slot.ts'
 import { reasonText } from './words/reasons.ts'
 
-/** `ota-node status` for a person: one fact a line. */
+/** Formats the output of `ota-node status`, one fact per line. */
 export function statusLines(view: NodeStatus, nowMs: number): readonly string[] {
   const rows: (readonly [string, string])[] = [
     [
       'network',
-      `${view.name === null ? 'not known yet' : escapeText(view.name)}  ${short(view.network)}`
+      `${view.name === null ? 'not known yet' : escapeText(view.name)}  ${shortId(view.network)}`
     ],
-    ['running', release(view.running)],
+    ['running', formatRelease(view.running)],
     ['state', view.hold === null ? view.state : `${view.state}, ${holdText(view.hold)}`]
   ]
-  if (view.next !== null) rows.push(['next', release(view.next)])
+  if (view.next !== null) rows.push(['next', formatRelease(view.next)])
   if (view.fetch) rows.push(['fetching', fetchText(view.fetch)])
-  if (view.previous !== null) rows.push(['way back', wayBack(view.previous, view.wayBack)])
-  else if (view.running !== null) rows.push(['way back', 'none: no version before it is kept'])
+  if (view.previous !== null) rows.push(['rollback', formatRollback(view.previous, view.wayBack)])
+  else if (view.running !== null) rows.push(['rollback', 'none: no previous version is kept'])
   if (view.gen !== null) {
-    const made = view.stateDigest === null ? '' : `, made as ${view.stateDigest.slice(0, 16)}`
-    rows.push(['generation', `${escapeText(view.gen)}${made}`])
+    const digest = view.stateDigest === null ? '' : `, initial digest ${view.stateDigest.slice(0, 16)}`
+    rows.push(['generation', `${escapeText(view.gen)}${digest}`])
   }
   if (view.rehearsal !== null) {
     const { shadow, phoneHome } = view.rehearsal
@@ -55,13 +55,13 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   }
   if (view.queued) rows.push(['queued', queuedText(view.queued)])
   if (view.restarted) rows.push(['restarted', restartedText(view.restarted)])
-  if (view.pinned !== null) rows.push(['pinned', `${short(view.pinned)}: no other is taken`])
-  if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(short).join(', ')])
+  if (view.pinned !== null) rows.push(['pinned', `${shortId(view.pinned)}: no other is installed`])
+  if (view.skipped.length > 0) rows.push(['skipped', view.skipped.map(shortId).join(', ')])
   const labels = Object.entries(view.labels).map(([name, value]) => `${name}=${value}`)
   if (labels.length > 0) rows.push(['labels', labels.join(' ')])
-  for (const one of view.quarantine) rows.push(['quarantine', quarantineText(one, nowMs)])
-  for (const [at, era] of view.eras.entries()) {
-    rows.push([at === 0 ? 'eras' : '', eraLine(era, nowMs)])
+  for (const entry of view.quarantine) rows.push(['quarantine', quarantineText(entry, nowMs)])
+  for (const [index, era] of view.eras.entries()) {
+    rows.push([index === 0 ? 'eras' : '', eraLine(era, nowMs)])
   }
   rows.push(['trust', trustLine(view, nowMs)])
   if (view.trust !== null) rows.push(['freshness', freshnessLine(view)])
@@ -70,7 +70,7 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   if (view.slot !== null) rows.push(['slot', slotLine(view.slot)])
   if (view.address !== null) rows.push(['address', view.address])
   for (const { url, dropped } of view.mirrors ?? []) {
-    const state = dropped === null ? '' : `, not asked now: ${escapeText(dropped.text)}`
+    const state = dropped === null ? '' : `, suspended: ${escapeText(dropped.text)}`
     rows.push(['mirror', `${escapeText(url)}${state}`])
   }
   const codes = new Set([...view.alarms, ...(view.worst === null ? [] : [view.worst])])
@@ -78,64 +78,64 @@ export function statusLines(view: NodeStatus, nowMs: number): readonly string[] 
   return table([...rows, ...failureRows(view.failures)])
 }
 
-function quarantineText(one: StatusView['quarantine'][number], nowMs: number): string {
-  const { release: id, why, code, reason, text, retryMs } = one
-  const head = `${short(id)} ${why}, ${code}`
-  if (text !== undefined) return `${head}: ${escapeText(text)}; it goes on when there is room`
-  const again =
-    retryMs === null ? '' : `, tried again in ${formatDuration(Math.max(0, retryMs - nowMs))}`
-  return `${head}${reason === undefined ? '' : `: ${reasonText(reason)}`}${again}`
+function quarantineText(entry: StatusView['quarantine'][number], nowMs: number): string {
+  const { release: id, why, code, reason, text, retryMs } = entry
+  const head = `${shortId(id)} ${why}, ${code}`
+  if (text !== undefined) return `${head}: ${escapeText(text)}; resumes when space is available`
+  const retry =
+    retryMs === null ? '' : `, retry in ${formatDuration(Math.max(0, retryMs - nowMs))}`
+  return `${head}${reason === undefined ? '' : `: ${reasonText(reason)}`}${retry}`
 }
 
-const healths = {
+const healthSuffixes = {
   starting: ', starting',
-  well: ', well',
-  unwell: ', unwell: its probes fail, see log/app.log of the home',
-  failing: ', ends again and again: see log/app.log of the home',
+  well: ', healthy',
+  unwell: ', unhealthy: its probes fail, see log/app.log in the home',
+  failing: ', crashing repeatedly: see log/app.log in the home',
   down: ''
 } as const
 
 function appText({ pid, restarts, lost, health }: NonNullable<StatusView['app']>): string {
   const process = pid === null ? 'not running' : `pid ${pid}`
   const counts = `${amount(restarts, 'restart')}, ${amount(lost, 'request')} cut`
-  return `${process}, ${counts}${health === undefined ? '' : healths[health]}`
+  return `${process}, ${counts}${health === undefined ? '' : healthSuffixes[health]}`
 }
 
-/** What others than the signers say of the release that is rolled out. */
+/** Rows for the shadow results, votes and endorsements of the release being rolled out. */
 function assentRows({ shadows, votes, endorsement }: Partial<AssentView>) {
   const rows: (readonly [string, string])[] = []
   if (shadows) {
     const { ok, failed, unable } = shadows
-    rows.push(['first shadows', `${ok} passed, ${failed} failed, ${unable} could not look`])
+    rows.push(['first shadows', `${ok} passed, ${failed} failed, ${unable} without a result`])
   }
   if (votes) rows.push(['votes', escapeText(votes.text)])
   if (endorsement) rows.push(['endorsement', escapeText(endorsement.text)])
   return rows
 }
 
-/** So that nobody looks for a crash where a plan asked for a restart. */
+/** Explains a restart requested by the rollout plan, so that it is not mistaken for a crash. */
 function restartedText({ atMs, state }: NonNullable<StatusView['restarted']>): string {
-  const ends = {
-    running: 'as a control, and well since',
+  const outcomes = {
+    running: 'as a control, healthy since',
     failed: 'as a control, and it failed',
-    kept: 'not: it could not be, and runs on'
+    kept: 'skipped: a restart was not possible, the app keeps running'
   }
-  return `${formatTime(atMs)} ${ends[state]}`
+  return `${formatTime(atMs)} ${outcomes[state]}`
 }
 
-function wayBack(view: ReleaseView, back: StatusView['wayBack']): string {
-  const how = {
+function formatRollback(view: ReleaseView, method: StatusView['wayBack']): string {
+  const suffixes = {
     code: '',
-    snapshot: ', with the state made back',
+    snapshot: ', with the state converted back',
     none: ', only with --accept-loss'
   }
-  return `${release(view)}${back === null ? '' : how[back]}`
+  return `${formatRelease(view)}${method === null ? '' : suffixes[method]}`
 }
 
 function holdText({ untilMs, reason }: NonNullable<StatusView['hold']>): string {
   const until = untilMs === null ? '' : ` until ${formatTime(untilMs)}`
-  const why = reason === '' ? '' : `: ${escapeText(reason)}`
-  return `held by the operator${until}${why}`
+  const reasonSuffix = reason === '' ? '' : `: ${escapeText(reason)}`
+  return `held by the operator${until}${reasonSuffix}`
 }
 
 function trustLine({ trust }: StatusView, nowMs: number): string {
@@ -149,18 +149,18 @@ function trustLine({ trust }: StatusView, nowMs: number): string {
 
 function freshnessLine({ freshness }: StatusView): string {
   const { state, ageMs, claim } = freshness
-  if (state === 'none') return 'none: no beacon is listed, the expiry of the trust alone counts'
-  const age = ageMs === null ? 'no beacon heard yet' : formatDuration(ageMs)
+  if (state === 'none') return 'none: no beacon is listed, only the trust expiry applies'
+  const age = ageMs === null ? 'no beacon received yet' : formatDuration(ageMs)
   const line = state === 'expired' ? 'expired with the trust' : `${state} ${age}`
   if (claim === null) return line
-  const who = claim.by.map(escapeText).join(', ')
-  const what = claim.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
-  const waits = claim.majority ? ': nothing is installed until it is shown' : ''
-  return `${line}; ${who} names ${what} that no peer shows${waits}`
+  const beacons = claim.by.map(escapeText).join(', ')
+  const missing = claim.code === 'TRUST_WITHHELD' ? `trust ${claim.trustVersion}` : 'statements'
+  const blocked = claim.majority ? ': installs are blocked meanwhile' : ''
+  return `${line}; ${beacons} announced ${missing} that no peer provides${blocked}`
 }
 
 function slotLine({ slot, invite, state, reason }: SlotView): string {
-  const name = `${slot} of invite ${short(invite)}`
+  const name = `${slot} of invite ${shortId(invite)}`
   if (state === 'held') return name
   if (state === 'doubled') {
     return `${name}: another node claims it too, so neither is counted; join with another --slot`
@@ -168,11 +168,11 @@ function slotLine({ slot, invite, state, reason }: SlotView): string {
   return `${name}: not counted, ${escapeText(reason)}`
 }
 
-function release(view: ReleaseView | null): string {
+function formatRelease(view: ReleaseView | null): string {
   if (view === null) return 'nothing'
-  return `${escapeText(view.label)}  ${short(view.release)}  (epoch ${view.epoch} seq ${view.seq})`
+  return `${escapeText(view.label)}  ${shortId(view.release)}  (epoch ${view.epoch} seq ${view.seq})`
 }
 
-function short(id: string): string {
+function shortId(id: string): string {
   return id.slice(0, 8)
 }

@@ -1,16 +1,17 @@
+/** The `doctor` checks of the machine and home, as pure functions of the gathered facts. */
 import { relative } from 'node:path'
 import type { MachineFacts, ModeFact } from './examine.ts'
 
-/** One thing that was looked at, in words, and what to do about it. */
+/** The result of one check. */
 export interface Finding {
   readonly id: string
   readonly state: 'ok' | 'warn' | 'fail'
   readonly text: string
-  /** The next action; null where there is none. */
+  /** The suggested fix, if any. */
   readonly next: string | null
 }
 
-/** What the operator insists on; what is insisted on and not there is a fault. */
+/** The operator's policy. A missing capability fails the check if it is set to `require`. */
 export interface Insisted {
   readonly shadow: 'off' | 'prefer' | 'require'
   readonly phoneHome: 'off' | 'prefer' | 'require'
@@ -18,22 +19,22 @@ export interface Insisted {
   readonly user: string | null
 }
 
-const openFilesGood = 4_096
-const openFilesLeast = 1_024
+const recommendedOpenFiles = 4_096
+const minOpenFiles = 1_024
 
-/** Judges a machine and a home, each thing by itself, in a fixed order. */
-export function judgeMachine(facts: MachineFacts, insisted: Insisted): readonly Finding[] {
+/** Returns the findings in a fixed order. */
+export function judgeMachine(facts: MachineFacts, policy: Insisted): readonly Finding[] {
   return [
-    modes(facts),
-    space(facts),
-    jail(facts, insisted),
-    egress(facts, insisted),
-    snapshot(facts),
-    isolation(facts, insisted),
-    limits(facts),
-    service(facts),
-    openFiles(facts),
-    previous(facts)
+    checkPermissions(facts),
+    checkSpace(facts),
+    checkJail(facts, policy),
+    checkEgress(facts, policy),
+    checkSnapshot(facts),
+    checkIsolation(facts, policy),
+    checkLimits(facts),
+    checkService(facts),
+    checkOpenFiles(facts),
+    checkRollback(facts)
   ]
 }
 
@@ -46,116 +47,116 @@ export function finding(
   return { id, state, text, next }
 }
 
-function modes({ modes: found, home, uid }: MachineFacts): Finding {
-  const bad = found.map((one) => ({ one, fault: modeFault(one, uid) })).find(({ fault }) => fault)
-  if (bad === undefined) return finding('modes', 'ok', 'keys and folders are the owner’s alone')
-  const name = relative(home, bad.one.path) || 'the home'
-  const mode = bad.one.needs === 'own' ? 'go-rwx' : 'go-w'
-  return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.one.path}`)
+function checkPermissions({ modes: found, home, uid }: MachineFacts): Finding {
+  const bad = found.map((entry) => ({ entry, fault: permissionProblem(entry, uid) })).find(({ fault }) => fault)
+  if (bad === undefined) return finding('modes', 'ok', 'keys and folders have safe permissions')
+  const name = relative(home, bad.entry.path) || 'the home'
+  const mode = bad.entry.needs === 'own' ? 'go-rwx' : 'go-w'
+  return finding('modes', 'fail', `${name} ${bad.fault}`, `run: chmod ${mode} ${bad.entry.path}`)
 }
 
-function modeFault({ kind, mode, needs, uid }: ModeFact, own: number): string | null {
-  if (kind === 'link') return 'is a link, and its target could be anything'
-  if (uid !== own && uid !== 0 && own !== 0) return `belongs to user ${uid}`
-  if (needs === 'own' && (mode & 0o077) !== 0) return `is open to others (${mode.toString(8)})`
-  return (mode & 0o022) === 0 ? null : `may be written by others (${mode.toString(8)})`
+function permissionProblem({ kind, mode, needs, uid }: ModeFact, currentUid: number): string | null {
+  if (kind === 'link') return 'is a symlink, so its target cannot be trusted'
+  if (uid !== currentUid && uid !== 0 && currentUid !== 0) return `belongs to user ${uid}`
+  if (needs === 'own' && (mode & 0o077) !== 0) return `is accessible to others (${mode.toString(8)})`
+  return (mode & 0o022) === 0 ? null : `is writable by others (${mode.toString(8)})`
 }
 
-function space({ space: { freeBytes, needBytes }, home }: MachineFacts): Finding {
+function checkSpace({ space: { freeBytes, needBytes }, home }: MachineFacts): Finding {
   const text = `${megabytes(freeBytes)} free, the next install needs about ${megabytes(needBytes)}`
   if (freeBytes >= 2 * needBytes) return finding('space', 'ok', text)
   const state = freeBytes >= needBytes ? 'warn' : 'fail'
-  return finding('space', state, text, `free some on the disk of ${home}`)
+  return finding('space', state, text, `free up space on the disk of ${home}`)
 }
 
 function megabytes(bytes: number): string {
   return `${Math.ceil(bytes / 1_000_000)} MB`
 }
 
-function jail({ capabilities: { jail: found, why } }: MachineFacts, wants: Insisted): Finding {
+function checkJail({ capabilities: { jail: found, why } }: MachineFacts, policy: Insisted): Finding {
   if (found !== null)
-    return finding('jail', 'ok', `new versions are tried in a jail (${found.kind})`)
+    return finding('jail', 'ok', `new versions are tested in a jail (${found.kind})`)
   const text = `no jail: ${why === '' ? 'none can be made here' : why}`
-  if (wants.shadow === 'off') return finding('jail', 'ok', `${text}; shadow is off`)
+  if (policy.shadow === 'off') return finding('jail', 'ok', `${text}; shadow is off`)
   const next = 'allow user namespaces, or install bubblewrap and util-linux'
-  return finding('jail', wants.shadow === 'require' ? 'fail' : 'warn', text, next)
+  return finding('jail', policy.shadow === 'require' ? 'fail' : 'warn', text, next)
 }
 
-function egress({ capabilities: { has } }: MachineFacts, wants: Insisted): Finding {
+function checkEgress({ capabilities: { has } }: MachineFacts, policy: Insisted): Finding {
   if (has['netwatch-full']) {
-    return finding('egress', 'ok', 'what a new version tries to reach is named')
+    return finding('egress', 'ok', 'outbound connections of a new version are identified')
   }
   const next = 'allow network namespaces and packet sockets in them'
   if (has['netwatch-count']) {
     return finding(
       'egress',
       'warn',
-      'what a new version tries to reach is counted, not named',
+      'outbound connections of a new version are counted, but not identified',
       next
     )
   }
-  if (wants.phoneHome === 'off') return finding('egress', 'ok', 'not looked at: phoneHome is off')
-  const state = wants.phoneHome === 'require' ? 'fail' : 'warn'
-  return finding('egress', state, 'nobody sees what a new version tries to reach', next)
+  if (policy.phoneHome === 'off') return finding('egress', 'ok', 'not checked: phoneHome is off')
+  const state = policy.phoneHome === 'require' ? 'fail' : 'warn'
+  return finding('egress', state, 'outbound connections of a new version cannot be monitored', next)
 }
 
-function snapshot({ capabilities: { has } }: MachineFacts): Finding {
+function checkSnapshot({ capabilities: { has } }: MachineFacts): Finding {
   if (has.reflink)
-    return finding('snapshot', 'ok', 'a copy of the state shares its blocks (reflink)')
+    return finding('snapshot', 'ok', 'state snapshots share blocks (reflink)')
   if (has['overlay-userns']) {
-    return finding('snapshot', 'ok', 'a copy of the state is a layer over it (overlay)')
+    return finding('snapshot', 'ok', 'state snapshots use a layered mount (overlay)')
   }
-  const next = 'put the home on XFS or btrfs, where copies cost nothing'
-  return finding('snapshot', 'warn', 'a copy of the state is a whole copy: time and space', next)
+  const next = 'put the home on XFS or btrfs, which support reflinks'
+  return finding('snapshot', 'warn', 'state snapshots are full copies, costing time and space', next)
 }
 
-function isolation({ means }: MachineFacts, { user }: Insisted): Finding {
+function checkIsolation({ means }: MachineFacts, { user }: Insisted): Finding {
   if (user !== null && means.isRoot) {
-    const rights = means.setpriv === null ? '' : ', and can gain no rights'
+    const rights = means.setpriv === null ? '' : ', and cannot gain privileges'
     return finding('isolation', 'ok', `the app runs as ${user}${rights}`)
   }
   const text = 'isolation: none, the app is the same user as the daemon and can read its keys'
   const next = means.isRoot
-    ? 'set [app] user to a user of its own: useradd --system --no-create-home NAME'
+    ? 'set [app] user to a dedicated user: useradd --system --no-create-home NAME'
     : 'run the launcher as root and set [app] user'
   return finding('isolation', 'warn', text, next)
 }
 
-function limits({ means, isGrouped }: MachineFacts): Finding {
-  if (isGrouped) return finding('limits', 'ok', 'limits are held by a control group')
+function checkLimits({ means, isGrouped }: MachineFacts): Finding {
+  if (isGrouped) return finding('limits', 'ok', 'limits are enforced by a control group')
   if (means.prlimit !== null) {
-    const text = 'limits are held by prlimit: memory for each process by itself'
+    const text = 'limits are enforced by prlimit: the memory limit is per process'
     return finding('limits', 'ok', text)
   }
-  return finding('limits', 'warn', 'nothing holds limits of memory here', 'install util-linux')
+  return finding('limits', 'warn', 'memory limits cannot be enforced', 'install util-linux')
 }
 
-function service({ systemd, launcherPid }: MachineFacts): Finding {
+function checkService({ systemd, launcherPid }: MachineFacts): Finding {
   if (systemd.unit !== null) return finding('service', 'ok', `${systemd.unit} starts this home`)
   const by = launcherPid === null ? '' : `, process ${launcherPid} runs it`
   const text = `no service starts this home after a reboot${by}`
   const next = systemd.runs
     ? 'run: ota-node install'
-    : 'no systemd here: let this machine run at its start: ota-node run'
+    : 'systemd not found; run this at boot: ota-node run'
   return finding('service', 'warn', text, next)
 }
 
-function openFiles({ openFiles: value }: MachineFacts): Finding {
-  if (value === null) return finding('open-files', 'ok', 'no limit of open files')
+function checkOpenFiles({ openFiles: value }: MachineFacts): Finding {
+  if (value === null) return finding('open-files', 'ok', 'no limit on open files')
   const text = `${value} open files at most`
-  if (value >= openFilesGood) return finding('open-files', 'ok', text)
-  const state = value >= openFilesLeast ? 'warn' : 'fail'
+  if (value >= recommendedOpenFiles) return finding('open-files', 'ok', text)
+  const state = value >= minOpenFiles ? 'warn' : 'fail'
   return finding('open-files', state, text, 'raise it: LimitNOFILE=65536 in the unit, or ulimit -n')
 }
 
-function previous({ previous: found, running }: MachineFacts): Finding {
+function checkRollback({ previous: found, running }: MachineFacts): Finding {
   if (running === null) return finding('way-back', 'ok', 'nothing is installed yet')
   if (found === null) {
-    return finding('way-back', 'ok', 'no version before the one that runs is kept')
+    return finding('way-back', 'ok', 'no previous version is kept')
   }
   const name = found.release.slice(0, 8)
   if (found.fault === null)
-    return finding('way-back', 'ok', `the version before, ${name}, can start`)
-  const text = `the version before, ${name}, cannot start: ${found.fault}`
-  return finding('way-back', 'fail', text, 'a failure of what runs has no way back: look at it now')
+    return finding('way-back', 'ok', `the previous version, ${name}, can start`)
+  const text = `the previous version, ${name}, cannot start: ${found.fault}`
+  return finding('way-back', 'fail', text, 'fix this now: the running version cannot be rolled back')
 }

@@ -25,7 +25,7 @@ export async function checkJailedNode(jail: Jail, shadow: Insisted['shadow']): P
     )
   const node = await ownNode()
   try {
-    const end = await runJailed(jail, {
+    const result = await runJailed(jail, {
       argv: ['node', '-p', 'process.version'],
       cwd: '/tmp',
       readOnly: node.places,
@@ -33,11 +33,11 @@ export async function checkJailedNode(jail: Jail, shadow: Insisted['shadow']): P
       env: new Map([['PATH', node.path]]),
       limits
     })
-    if (end.exit === 0) {
-      return finding('jail-node', 'ok', `Node ${toText(end.stdout).trim()} runs in the jail`)
+    if (result.exit === 0) {
+      return finding('jail-node', 'ok', `Node ${toText(result.stdout).trim()} runs in the jail`)
     }
-    const output = toText(end.output).trim().slice(0, 300)
-    return failed(output || (end.signal ?? `exit code ${end.exit}`))
+    const output = toText(result.output).trim().slice(0, 300)
+    return failed(output || (result.signal ?? `exit code ${result.exit}`))
   } catch (error) {
     if (!isOtaError(error, 'CANNOT_BUILD')) throw error
     return failed(error.message)

@@ -1,3 +1,4 @@
+/** The `doctor` checks of native addons and dependency versions. */
 import { execFile } from 'node:child_process'
 import { existsSync, readFileSync, realpathSync } from 'node:fs'
 import { createRequire } from 'node:module'
@@ -49,22 +50,22 @@ async function checkAddons(installed: readonly InstalledPackage[]): Promise<read
   const next =
     `the addons need Linux on x64 or arm64 with glibc ${platformFloor.GLIBC}, libstdc++ with ` +
     `GLIBCXX_${platformFloor.GLIBCXX} and libatomic; if this machine has them, ${reinstall}`
-  const faults: Finding[] = []
+  const problems: Finding[] = []
   for (const [name, need] of Object.entries(addons)) {
     const state = need === 'required' ? 'fail' : 'warn'
-    const copies = installed.filter((one) => one.name === name)
+    const copies = installed.filter((copy) => copy.name === name)
     if (copies.length === 0) {
-      faults.push(finding('addons', state, `${name} is not installed`, reinstall))
+      problems.push(finding('addons', state, `${name} is not installed`, reinstall))
     }
     for (const { folder, version } of copies) {
-      const fault = await tryLoad(folder)
-      if (fault === null) continue
-      const text = `${name} ${version} does not load on Node ${process.version}: ${fault.reason}`
+      const failure = await tryLoad(folder)
+      if (failure === null) continue
+      const text = `${name} ${version} does not load on Node ${process.version}: ${failure.reason}`
       // A crash cannot be caught, so it is fatal in an optional addon too.
-      faults.push(finding('addons', fault.crashed ? 'fail' : state, text, next))
+      problems.push(finding('addons', failure.crashed ? 'fail' : state, text, next))
     }
   }
-  if (faults.length > 0) return faults
+  if (problems.length > 0) return problems
   return [finding('addons', 'ok', `all native addons load on Node ${process.version}`)]
 }
 

@@ -1,27 +1,30 @@
+/**
+ * Generates a home's systemd units. `install` compares installed units with this text, so any
+ * change to it, even to a comment line, must be handled in `isOutdatedUnit`.
+ */
 import { isIPv4, isIPv6 } from 'node:net'
 import { OtaError } from '../../base/errors.ts'
 
-/** One home as a service of its own. */
 export interface UnitOf {
-  /** Letters of the instance: `ota-node@NAME.service`. */
+  /** The instance name in `ota-node@NAME.service`. */
   readonly name: string
   /** Absolute paths. */
   readonly home: string
   readonly config: string | null
-  /** Program and first arguments that are `ota-node`. */
+  /** The command that runs `ota-node`. */
   readonly program: readonly string[]
-  /** Sockets that systemd holds while the launcher itself is restarted; empty: none. */
+  /** Sockets that systemd keeps open while the launcher restarts. */
   readonly sockets: readonly { readonly name: string; readonly address: string }[]
 }
 
-/** A file of systemd, by the name it has in its folder. */
+/** A unit's file name and content. */
 export interface UnitFile {
   readonly file: string
   readonly text: string
 }
 
-/** Restarting cures neither a wrong configuration nor an era that is not supported. */
-const incurable = '2 40'
+/** Exit codes that a restart cannot fix: invalid configuration and unsupported era. */
+const fatalExitCodes = '2 40'
 /** The launcher enforces `stop.timeout` itself; this exceeds the longest one plus the drain. */
 const stopSeconds = 3_700
 /** Exit codes after SIGINT and SIGTERM. */
@@ -29,7 +32,7 @@ const successLine = 'SuccessExitStatus=130 143'
 
 const namePattern = /^[A-Za-z0-9][A-Za-z0-9.-]{0,63}$/
 
-/** The service of a home and its sockets. Throws `USAGE` for what systemd would read else. */
+/** Returns the service and socket units. Throws `USAGE` for values systemd would misread. */
 export function unitFiles(unit: UnitOf): readonly UnitFile[] {
   checkUnit(unit)
   const sockets = unit.sockets.map((socket): UnitFile => ({
@@ -47,16 +50,15 @@ export function isOutdatedUnit(found: string, text: string): boolean {
   return found === earlier
 }
 
-/** Name of the service file of a home. */
 function serviceFile(name: string): string {
   return `ota-node@${name}.service`
 }
 
-/** Whether a file of a unit folder is of this home. */
+/** Whether `file` is a unit of the instance `name`. */
 export function isUnitOf(file: string, name: string): boolean {
   if (file === serviceFile(name)) return true
   const start = socketFile(name, '').replace('.socket', '')
-  // No name has an underscore: one never begins another.
+  // Instance names have no underscore, so this prefix cannot match another instance.
   return file.startsWith(start) && /^[a-z0-9]+\.socket$/.test(file.slice(start.length))
 }
 
@@ -65,10 +67,10 @@ function socketFile(name: string, listen: string): string {
 }
 
 function serviceText({ name, home, config, program, sockets }: UnitOf): string {
-  const words = [...program, 'run', '--home', home]
-  const start = config === null ? words : [...words, '--config', config]
-  const held = sockets.map((socket) => socketFile(name, socket.name))
-  return section([
+  const args = [...program, 'run', '--home', home]
+  const start = config === null ? args : [...args, '--config', config]
+  const socketUnits = sockets.map((socket) => socketFile(name, socket.name))
+  return joinLines([
     '# Written by `ota-node install`. Changes belong into a drop-in:',
     `# systemctl edit ${serviceFile(name).replace('.service', '')}`,
     '[Unit]',
@@ -79,11 +81,11 @@ function serviceText({ name, home, config, program, sockets }: UnitOf): string {
     '',
     '[Service]',
     'Type=exec',
-    `ExecStart=${start.map(quoted).join(' ')}`,
-    ...(held.length === 0 ? [] : [`Sockets=${held.join(' ')}`]),
+    `ExecStart=${start.map(quoteArg).join(' ')}`,
+    ...(socketUnits.length === 0 ? [] : [`Sockets=${socketUnits.join(' ')}`]),
     'Restart=always',
     'RestartSec=1',
-    `RestartPreventExitStatus=${incurable}`,
+    `RestartPreventExitStatus=${fatalExitCodes}`,
     successLine,
     '# SIGTERM to the launcher alone, which lets the app finish first.',
     'KillMode=mixed',
@@ -104,7 +106,7 @@ function socketText(
   { name }: UnitOf,
   socket: { readonly name: string; readonly address: string }
 ): string {
-  return section([
+  return joinLines([
     '# Written by `ota-node install --socket`.',
     '[Unit]',
     `Description=Socket ${socket.name} of Upswell node ${name}`,
@@ -119,13 +121,13 @@ function socketText(
   ])
 }
 
-function section(lines: readonly string[]): string {
+function joinLines(lines: readonly string[]): string {
   return `${lines.join('\n')}\n`
 }
 
-/** A word as systemd splits and unescapes it; `%` and `$` begin something else there. */
-function quoted(word: string): string {
-  const safe = word.replaceAll('%', '%%').replaceAll('$', '$$$$')
+/** Quotes an `ExecStart` argument, escaping `%` specifiers and `$` variables. */
+function quoteArg(arg: string): string {
+  const safe = arg.replaceAll('%', '%%').replaceAll('$', '$$$$')
   if (/^[\w@%+=:,./$-]+$/.test(safe)) return safe
   return `"${safe.replaceAll('\\', '\\\\').replaceAll('"', '\\"')}"`
 }
@@ -137,17 +139,17 @@ function isListenStream(address: string): boolean {
 
 function checkUnit({ name, home, config, program, sockets }: UnitOf): void {
   if (!namePattern.test(name)) {
-    throw new OtaError('USAGE', `"${name}" is no name for a service`, {
-      hint: 'give one of letters, digits, dots and dashes with --name NAME'
+    throw new OtaError('USAGE', `"${name}" is not a valid service name`, {
+      hint: 'pass --name NAME with only letters, digits, dots and dashes'
     })
   }
   for (const text of [home, config ?? '/', ...program]) {
-    if (/\p{Cc}/u.test(text)) throw new OtaError('USAGE', 'a path with a control character')
+    if (/\p{Cc}/u.test(text)) throw new OtaError('USAGE', 'a path contains a control character')
   }
   for (const socket of sockets) {
     if (/^[a-z0-9]+$/.test(socket.name) && isListenStream(socket.address)) continue
-    throw new OtaError('USAGE', `systemd cannot hold the socket "${socket.name}"`, {
-      hint: 'a name of letters and digits, and an address IP:PORT with a port other than 0'
+    throw new OtaError('USAGE', `cannot create a socket unit for "${socket.name}"`, {
+      hint: 'use a name of letters and digits, and an IP:PORT address with a non-zero port'
     })
   }
 }

@@ -9,39 +9,39 @@ import type { Shelf } from './ports.ts'
 import { shelfOf } from './shelf.ts'
 
 /**
- * A home without its daemon: locked as by one, opened, closed again after `deed`; the next start
- * finds what was put there. Throws `LOCKED` where a daemon or a seeder has it after all.
+ * Locks and opens a home while no daemon runs, calls `action`, then closes it. The daemon picks up
+ * the changes when it next starts. Throws `LOCKED` if a daemon or seeder is using the home.
  */
 export async function onShelf<T>(
   home: string,
   config: NodeConfig,
-  deed: (shelf: Shelf, config: NodeConfig) => Promise<T>
+  action: (storage: Shelf, config: NodeConfig) => Promise<T>
 ): Promise<T> {
   const results: T[] = []
-  const parts = new Parts(async (own) => {
+  const resources = new Parts(async (own) => {
     const { realDisk } = await import('../../../host/disk.ts')
     await realDisk().makeFolder(home, 0o711)
     own(await takeLock(join(home, 'lock')))
-    const ground = await readGround(home, config, noop)
-    const { authority, clock, disk, pool } = ground
+    const context = await readGround(home, config, noop)
+    const { authority, clock, disk, pool } = context
     own(trackAuthority(pool, authority))
-    const kept = await EvidenceStore.open(disk, noop, {
+    const evidence = await EvidenceStore.open(disk, noop, {
       path: join(home, 'evidence'),
       pool,
       nowMs: clock.wallMs()
     })
-    const store = own(storeOf(ground))
+    const store = own(storeOf(context))
     await store.ready()
-    const shelf = shelfOf(ground, store, (wire) => pool.offer(wire, clock.wallMs()))
-    results.push(await deed(shelf, config))
-    await kept.write()
+    const storage = shelfOf(context, store, (bytes) => pool.offer(bytes, clock.wallMs()))
+    results.push(await action(storage, config))
+    await evidence.write()
   })
   try {
-    await parts.ready()
+    await resources.ready()
   } finally {
-    await parts.close()
+    await resources.close()
   }
   const [result] = results
-  if (result === undefined) throw new Error('the deed was done')
+  if (result === undefined) throw new Error('the bundle action returned no result')
   return result
 }

@@ -9,39 +9,39 @@ type Args = Readonly<Record<string, string>>
 
 export interface BundlesOptions {
   readonly channel: string
-  /** The bytes of these releases are here now: who waits for them need not wait for a peer. */
+  /** Called with the releases whose content was imported, so that downloads can stop waiting. */
   readonly came: (releases: readonly string[]) => Promise<void>
 }
 
 /**
- * Files that a daemon reads and writes itself on its operator's word, one at a time. Few are ever
- * asked for one, so the work is loaded then.
+ * Runs bundle imports and exports inside the daemon, one at a time. They are rare, so the code is
+ * loaded on demand.
  */
 export class Bundles {
-  readonly #shelf: Shelf
+  readonly #storage: Shelf
   readonly #options: BundlesOptions
   #open: () => void = () => undefined
-  #last: Promise<unknown>
+  #tail: Promise<unknown>
 
-  constructor(shelf: Shelf, options: BundlesOptions) {
-    this.#shelf = shelf
+  constructor(storage: Shelf, options: BundlesOptions) {
+    this.#storage = storage
     this.#options = options
-    this.#last = new Promise<void>((resolve) => {
+    this.#tail = new Promise<void>((resolve) => {
       this.#open = resolve
     })
   }
 
-  /** Store and wire are open: what was asked for before that is done from here on. */
+  /** Starts processing queued requests. Call it once the store and the network are open. */
   open(): void {
     this.#open()
   }
 
   async take(args: Args): Promise<ImportView> {
-    const file = absolute(args['file'])
-    return await this.#inTurn(async () => {
+    const file = requireAbsolute(args['file'])
+    return await this.#enqueue(async () => {
       const { importBundle } = await import('./import.ts')
-      const wish = { file, platform: args['all'] === 'true' ? null : platform }
-      const view = await importBundle(this.#shelf, wish)
+      const options = { file, platform: args['all'] === 'true' ? null : platform }
+      const view = await importBundle(this.#storage, options)
       await this.#options.came(view.releases)
       return view
     })
@@ -49,29 +49,29 @@ export class Bundles {
 
   async give(args: Args): Promise<ExportView | MirrorView> {
     const isMirror = args['mirror'] === 'true'
-    const file = absolute(args['file'])
-    return await this.#inTurn(async () => {
+    const file = requireAbsolute(args['file'])
+    return await this.#enqueue(async () => {
       const { exportBundle, wishedRelease } = await import('./export.ts')
-      const release = wishedRelease(this.#shelf.authority.believed, args['release'] ?? '')
+      const release = wishedRelease(this.#storage.authority.believed, args['release'] ?? '')
       const { channel } = this.#options
       if (isMirror) {
         const { exportMirror, mirrorWish } = await import('./mirror.ts')
-        const { believed } = this.#shelf.authority
-        const wish = mirrorWish(believed, { folder: file, release, channel })
-        return await exportMirror(this.#shelf, wish)
+        const { believed } = this.#storage.authority
+        const options = mirrorWish(believed, { folder: file, release, channel })
+        return await exportMirror(this.#storage, options)
       }
-      return await exportBundle(this.#shelf, { file, release, channel, platform })
+      return await exportBundle(this.#storage, { file, release, channel, platform })
     })
   }
 
-  async #inTurn<T>(deed: () => Promise<T>): Promise<T> {
-    const turn = this.#last.then(deed)
-    this.#last = turn.catch(() => undefined) // who asked for it hears of it
-    return await turn
+  async #enqueue<T>(task: () => Promise<T>): Promise<T> {
+    const result = this.#tail.then(task)
+    this.#tail = result.catch(() => undefined) // The caller receives the error.
+    return await result
   }
 }
 
-function absolute(path: string | undefined): string {
+function requireAbsolute(path: string | undefined): string {
   if (path?.startsWith('/') === true) return path
-  throw new OtaError('USAGE', 'the daemon needs the whole path of a file')
+  throw new OtaError('USAGE', 'the daemon requires an absolute path')
 }

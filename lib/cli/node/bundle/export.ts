@@ -1,3 +1,4 @@
+/** Exports statements and release content to a bundle file. */
 import { equal, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
@@ -16,10 +17,10 @@ import { amount, escapeText } from '../../frame/text.ts'
 import { papersOf } from './papers.ts'
 import type { Shelf } from './ports.ts'
 
-/** What went into a file; ids are z32 names. */
+/** Summary of an export. Ids are z-base-32. */
 export interface ExportView {
   readonly file: string
-  /** Newest join string, with its checkpoint: all that a node needs beside the file. */
+  /** The latest join string, with its checkpoint. A node needs only this and the file. */
   readonly join: string
   readonly releases: readonly string[]
   readonly papers: number
@@ -29,12 +30,11 @@ export interface ExportView {
   readonly message: string
 }
 
-/** Releases whose bytes are wanted, and the platform of whoever has only its own. */
 export interface ExportWish {
   /** Absolute path. */
   readonly file: string
   readonly release: KnownRelease | null
-  /** Without a release: the newest of this channel, or of every one. */
+  /** If `release` is null, export the latest release of this channel (null: of each channel). */
   readonly channel: string | null
   /** Null: all platforms of the release. */
   readonly platform: string | null
@@ -43,105 +43,104 @@ export interface ExportWish {
 }
 
 /**
- * Writes what is believed here and the bytes of one release (of each channel, if none is named)
- * into one file. Throws `INCOMPLETE` where the bytes of a tree are not here; patches go along as
- * far as they are whole.
+ * Writes the known statements and the content of the selected releases to one file. Throws
+ * `INCOMPLETE` if a tree is missing locally. Patches are included only if complete.
  */
-export async function exportBundle(shelf: Shelf, wish: ExportWish): Promise<ExportView> {
-  const { authority, disk } = shelf
+export async function exportBundle(storage: Shelf, options: ExportWish): Promise<ExportView> {
+  const { authority, disk } = storage
   const { believed } = authority
-  await checkOutput(disk, wish.file)
-  const releases = wish.release === null ? newestOf(believed, wish.channel) : [wish.release]
-  const papers = papersOf(shelf, wish.release)
+  await checkOutput(disk, options.file)
+  const releases = options.release === null ? latestReleases(believed, options.channel) : [options.release]
+  const records = papersOf(storage, options.release)
   const cores: Carried[] = []
-  for (const known of releases) {
-    cores.push(...(await coresOf(shelf, known, { platform: wish.platform, partial: false })))
+  for (const release of releases) {
+    cores.push(...(await coresOf(storage, release, { platform: options.platform, partial: false })))
   }
   const { network } = believed
-  const { file, signal, onBytes } = wish
-  const more = { ...(signal && { signal }), ...(onBytes && { onBytes }) }
-  await writeBundle(disk, file, { network, papers, cores, ...more })
+  const { file, signal, onBytes } = options
+  const optional = { ...(signal && { signal }), ...(onBytes && { onBytes }) }
+  await writeBundle(disk, file, { network, papers: records, cores, ...optional })
   const bytes = cores.reduce((sum, { core }) => sum + core.bytes, 0)
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
-  const what = releases.length === 0 ? 'no release' : labels
-  const counts = `${amount(papers.length, 'statement')}, ${amount(cores.length, 'core')}`
+  const contents = releases.length === 0 ? 'no release' : labels
+  const counts = `${amount(records.length, 'statement')}, ${amount(cores.length, 'core')}`
   return {
     file,
     join: newestJoin(believed),
     releases: releases.map(({ id }) => toName(id)),
-    papers: papers.length,
+    papers: records.length,
     cores: cores.length,
     bytes,
-    message: `wrote ${file}: ${what}, ${counts}, ${formatSize(bytes)}`
+    message: `wrote ${file}: ${contents}, ${counts}, ${formatSize(bytes)}`
   }
 }
 
-/** With the checkpoint of the current trust. */
+/** Returns the join string with the current trust as its checkpoint. */
 export function newestJoin({ network, trust, checkpoint }: Believed): string {
   const newest = trust === null ? checkpoint : { version: trust.body.version, id: trust.id }
   return formatJoin(network, newest)
 }
 
 /**
- * The release that a word names, by its label or the beginning of its id; null where there is no
- * word: the newest ones. `USAGE` for none and for several.
+ * Finds an admitted release by label or id prefix. Returns null for an empty query, which selects
+ * the latest releases. Throws `USAGE` unless exactly one matches.
  */
-export function wishedRelease(believed: Believed, word: string): KnownRelease | null {
-  if (word === '') return null
-  const id = releaseNamed(believed, word)
-  const release = believed.releases.find((one) => equal(one.id, id))
+export function wishedRelease(believed: Believed, query: string): KnownRelease | null {
+  if (query === '') return null
+  const id = releaseNamed(believed, query)
+  const release = believed.releases.find((candidate) => equal(candidate.id, id))
   if (release !== undefined) return release
   throw new OtaError(
     'USAGE',
-    `release ${toShortName(id)} is not in force, so its bytes stay here`,
+    `release ${toShortName(id)} is not in force and cannot be exported`,
     {
-      hint: 'it lacks signatures of current keys, or another has its number: see ota-node why'
+      hint: 'it lacks signatures from current keys, or its number is duplicated: see ota-node why'
     }
   )
 }
 
-function newestOf(believed: Believed, channel: string | null): readonly KnownRelease[] {
+function latestReleases(believed: Believed, channel: string | null): readonly KnownRelease[] {
   const all = channel === null ? believed.releases.map(({ body }) => body.channel) : [channel]
-  return [...new Set(all)].flatMap((one) => admittedReleases(believed, one).slice(0, 1))
+  return [...new Set(all)].flatMap((name) => admittedReleases(believed, name).slice(0, 1))
 }
 
 /**
- * The cores of a release that are here. `partial`: a tree that is not here is left out; else it is
- * `INCOMPLETE`. Null for the platform: all of them.
+ * Collects a release's local cores for `platform` (null: all platforms). A missing tree is skipped
+ * if `partial` is set, and throws `INCOMPLETE` otherwise.
  */
 export async function coresOf(
-  shelf: Shelf,
-  known: KnownRelease,
+  storage: Shelf,
+  release: KnownRelease,
   { platform, partial }: { readonly platform: string | null; readonly partial: boolean }
 ): Promise<readonly Carried[]> {
-  const { body } = known
-  const wanted = body.artifacts.filter((one) => platform === null || one.platform === platform)
-  const found: Carried[] = []
+  const { body } = release
+  const wanted = body.artifacts.filter((artifact) => platform === null || artifact.platform === platform)
+  const cores: Carried[] = []
   for (const artifact of wanted) {
-    const tree = await treeOf(shelf, known.id, artifact)
+    const tree = await loadTreeCore(storage, release.id, artifact)
     if (tree === null && partial) continue
     if (tree === null) {
-      const text = `the bytes of "${escapeText(body.label)}" for ${artifact.platform} are not here`
+      const text = `the content of "${escapeText(body.label)}" for ${artifact.platform} is missing`
       throw new OtaError('INCOMPLETE', text, {
-        hint: 'export it where all of it is: on a node that installed it, or where it was packed'
+        hint: 'export from a node that installed the release, or from the machine that packed it'
       })
     }
-    found.push(tree)
-    if (artifact.patch === null || !(await shelf.store.hasWhole(artifact.patch))) continue
-    found.push(stored(shelf, artifact.patch))
+    cores.push(tree)
+    if (artifact.patch === null || !(await storage.store.hasWhole(artifact.patch))) continue
+    cores.push(storedCore(storage, artifact.patch))
   }
   const source = body.source?.core ?? null
-  const hasSource = source !== null && (await shelf.store.hasWhole(source))
-  return hasSource ? [...found, stored(shelf, source)] : found
+  const hasSource = source !== null && (await storage.store.hasWhole(source))
+  return hasSource ? [...cores, storedCore(storage, source)] : cores
 }
 
-/** From the store, or made again from the installed files where that gives the same bytes. */
-async function treeOf(
+/** Reads the tree core from the store, or repacks the installed files if they reproduce it. */
+async function loadTreeCore(
   { store, disk, versionOf }: Shelf,
   release: Bytes,
   { tree, treeDigest, platform }: Artifact
 ): Promise<Carried | null> {
-  if (await store.hasWhole(tree)) return stored({ store }, tree)
+  if (await store.hasWhole(tree)) return storedCore({ store }, tree)
   const folder = versionOf(release)
   if (folder === null || !(await isFolder(disk, folder))) return null
   const pack = await packTree(disk, folder, platform)
@@ -153,6 +152,6 @@ async function isFolder(disk: Disk, path: string): Promise<boolean> {
   return (await disk.stat(path))?.type === 'folder'
 }
 
-function stored({ store }: Pick<Shelf, 'store'>, core: CoreRef): Carried {
+function storedCore({ store }: Pick<Shelf, 'store'>, core: CoreRef): Carried {
   return { core, blocks: () => store.blocks(core) }
 }

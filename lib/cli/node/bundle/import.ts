@@ -1,3 +1,4 @@
+/** Imports a bundle file, validating it like data from a peer. */
 import { equal, toHex } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
 import { OtaError } from '../../../base/errors.ts'
@@ -17,17 +18,16 @@ import { amount, escapeText } from '../../frame/text.ts'
 import { newestJoin } from './export.ts'
 import type { Shelf } from './ports.ts'
 
-/** What came of a file; ids are z32 names. */
+/** Summary of an import. Ids are z-base-32. */
 export interface ImportView {
   readonly network: string
   readonly join: string
-  /** Statements that are in force from now on, that were here, and that were not taken. */
   readonly statements: { readonly new: number; readonly known: number; readonly refused: number }
-  /** Words of single keys that were taken. */
+  /** Number of evidence records accepted. */
   readonly evidence: number
-  /** Cores stored now, that were here, and that no release admitted here names. */
+  /** `left` counts cores that were skipped because no admitted release needs them here. */
   readonly cores: { readonly new: number; readonly known: number; readonly left: number }
-  /** Releases whose bytes are here now because of the file. */
+  /** Releases whose content is in the bundle and now stored. */
   readonly releases: readonly string[]
   readonly refused: readonly RefusedView[]
   readonly message: string
@@ -47,42 +47,43 @@ export interface ImportWish {
   readonly signal?: AbortSignal
 }
 
-/** Rounds until nothing more is believed: a checkpoint may lie above what leads to it. */
-const roundsMost = 4
+/** Admission takes several passes, because a checkpoint can precede the trusts leading to it. */
+const maxRounds = 4
 
 /**
- * Takes a file in as if a peer had brought it. It is read whole first, and nothing of it is taken
- * unless all of it is what it says. Then the statements are judged on paper: only cores of releases
- * that would be admitted are stored, before the statements, so that who then looks for the bytes
- * finds them. Throws what `readBundle` throws, `NO_SPACE`, and the code of what was refused where
- * nothing of use was left.
+ * Imports nothing unless the whole file passes its integrity check. Admission is then simulated to
+ * find the cores worth storing. Cores are stored before statements, so the content is present when
+ * a release is announced.
+ *
+ * Throws the errors of `readBundle`, `NO_SPACE`, or the first rejection's code if nothing in the
+ * file is usable.
  */
-export async function importBundle(shelf: Shelf, wish: ImportWish): Promise<ImportView> {
-  const { authority, disk } = shelf
+export async function importBundle(storage: Shelf, options: ImportWish): Promise<ImportView> {
+  const { authority, disk } = storage
   const { network } = authority.believed
-  const { file, signal } = wish
+  const { file, signal } = options
   const bundle = await readBundle(disk, file, { network, ...(signal && { signal }) })
-  const after = judged(authority.believed, bundle.papers, shelf.nowMs())
-  const wanted = wantedOf(bundle, after, wish.platform)
+  const after = simulateAdmission(authority.believed, bundle.papers, storage.nowMs())
+  const wanted = selectCores(bundle, after, options.platform)
   const cores = await storeCores(
-    shelf,
+    storage,
     wanted.map(({ carried }) => carried)
   )
-  const verdicts = await takeStatements(shelf, bundle.papers)
-  const evidence = takeEvidence(shelf, bundle.papers)
-  await dropStrange(shelf, cores.stored)
+  const verdicts = await importStatements(storage, bundle.papers)
+  const evidence = importEvidence(storage, bundle.papers)
+  await dropUnreferenced(storage, cores.stored)
   const left = bundle.cores.length - wanted.length
   const releases = wanted.map(({ release }) => release)
-  return viewOf(authority.believed, { verdicts, evidence, cores, left, releases })
+  return summarize(authority.believed, { verdicts, evidence, cores, left, releases })
 }
 
-/** What would be believed; nothing is written, and nobody hears of it. */
-function judged(start: Believed, papers: readonly Paper[], nowMs: number): Believed {
-  const statements = papers.flatMap(({ tag, bytes }) =>
+/** Computes the trust state after the import, without side effects. */
+function simulateAdmission(start: Believed, records: readonly Paper[], nowMs: number): Believed {
+  const statements = records.flatMap(({ tag, bytes }) =>
     tag === 'statement' ? [decodeStatement(bytes)] : []
   )
   let believed = start
-  for (let round = 0; round < roundsMost; round++) {
+  for (let round = 0; round < maxRounds; round++) {
     const before = believed
     for (const statement of statements) {
       const verdict = admit(believed, statement, nowMs)
@@ -94,26 +95,26 @@ function judged(start: Believed, papers: readonly Paper[], nowMs: number): Belie
   return believed
 }
 
-interface Wanted {
+interface SelectedCore {
   readonly carried: Carried
   readonly release: KnownRelease
 }
 
-/** S31, S33: bytes are taken for a release that has its quorum here, and for no other reason. */
-function wantedOf(bundle: Bundle, { releases }: Believed, platform: string | null): Wanted[] {
+/** Content is accepted only for releases that have a quorum on this node (S31, S33). */
+function selectCores(bundle: Bundle, { releases }: Believed, platform: string | null): SelectedCore[] {
   return bundle.cores.flatMap((carried) => {
-    const release = releases.find((one) => named(one, platform).some(isSame(carried.core)))
+    const release = releases.find((candidate) => referencedCores(candidate, platform).some(matchesCore(carried.core)))
     return release === undefined ? [] : [{ carried, release }]
   })
 }
 
-function named({ body }: KnownRelease, platform: string | null): readonly CoreRef[] {
-  const mine = body.artifacts.filter((one) => platform === null || one.platform === platform)
-  const cores = mine.flatMap(({ tree, patch }) => (patch === null ? [tree] : [tree, patch]))
+function referencedCores({ body }: KnownRelease, platform: string | null): readonly CoreRef[] {
+  const artifacts = body.artifacts.filter((candidate) => platform === null || candidate.platform === platform)
+  const cores = artifacts.flatMap(({ tree, patch }) => (patch === null ? [tree] : [tree, patch]))
   return body.source === null ? cores : [...cores, body.source.core]
 }
 
-function isSame(a: CoreRef): (b: CoreRef) => boolean {
+function matchesCore(a: CoreRef): (b: CoreRef) => boolean {
   return (b) => equal(a.key, b.key) && a.blocks === b.blocks && a.bytes === b.bytes
 }
 
@@ -122,27 +123,27 @@ interface Cores {
   readonly known: number
 }
 
-async function storeCores(shelf: Shelf, all: readonly Carried[]): Promise<Cores> {
+async function storeCores(storage: Shelf, all: readonly Carried[]): Promise<Cores> {
   const missing: Carried[] = []
   for (const carried of all) {
-    if (!(await shelf.store.hasWhole(carried.core))) missing.push(carried)
+    if (!(await storage.store.hasWhole(carried.core))) missing.push(carried)
   }
-  await checkSpace(shelf, missing)
-  // The store makes the key again from the blocks as they come: the file may have changed since.
+  await checkSpace(storage, missing)
+  // The store recomputes each key from the blocks, in case the file changed after it was checked.
   const stored: CoreRef[] = []
   try {
     for (const carried of missing) {
-      await shelf.store.buildTreeCore(carried)
+      await storage.store.buildTreeCore(carried)
       stored.push(carried.core)
     }
   } catch (error) {
-    for (const core of stored) await shelf.store.drop(core)
+    for (const core of stored) await storage.store.drop(core)
     throw error
   }
   return { stored, known: all.length - missing.length }
 }
 
-/** S75: the blocks, and once more while they are written. */
+/** Requires twice the size of the blocks, for the temporary copy made while writing (S75). */
 async function checkSpace({ disk, home }: Shelf, missing: readonly Carried[]): Promise<void> {
   const bytes = missing.reduce((sum, { core }) => sum + core.bytes, 0)
   if (bytes === 0) return
@@ -152,35 +153,35 @@ async function checkSpace({ disk, home }: Shelf, missing: readonly Carried[]): P
     'NO_SPACE',
     `the import needs ${formatSize(need)} of free disk, "${home}" has ${formatSize(have)}`,
     {
-      hint: 'free some and import it again: nothing of it was taken',
+      hint: 'nothing was imported; free some disk space and try again',
       facts: { have, need }
     }
   )
 }
 
-async function takeStatements(shelf: Shelf, papers: readonly Paper[]): Promise<Verdict[]> {
+async function importStatements(storage: Shelf, records: readonly Paper[]): Promise<Verdict[]> {
   const verdicts: Verdict[] = []
-  for (const { tag, bytes } of papers) {
-    if (tag === 'statement') verdicts.push(await shelf.authority.intake(bytes, 'bundle'))
+  for (const { tag, bytes } of records) {
+    if (tag === 'statement') verdicts.push(await storage.authority.intake(bytes, 'bundle'))
   }
   return verdicts
 }
 
-function takeEvidence({ hear }: Shelf, papers: readonly Paper[]): number {
-  const said = papers.filter(({ tag }) => tag === 'evidence').map(({ bytes }) => hear(bytes))
-  return said.filter(({ answer }) => answer === 'accepted').length
+function importEvidence({ hear }: Shelf, records: readonly Paper[]): number {
+  const offers = records.filter(({ tag }) => tag === 'evidence').map(({ bytes }) => hear(bytes))
+  return offers.filter(({ answer }) => answer === 'accepted').length
 }
 
-/** What the statements turned out not to name does not stay on this disk. */
-async function dropStrange({ authority, store }: Shelf, stored: readonly CoreRef[]): Promise<void> {
+/** Removes the stored cores of releases that were not admitted after all. */
+async function dropUnreferenced({ authority, store }: Shelf, stored: readonly CoreRef[]): Promise<void> {
   const { releases } = authority.believed
   for (const core of stored) {
-    if (releases.some((one) => named(one, null).some(isSame(core)))) continue
+    if (releases.some((candidate) => referencedCores(candidate, null).some(matchesCore(core)))) continue
     await store.drop(core)
   }
 }
 
-interface Done {
+interface ImportResults {
   readonly verdicts: readonly Verdict[]
   readonly evidence: number
   readonly cores: Cores
@@ -188,18 +189,18 @@ interface Done {
   readonly releases: readonly KnownRelease[]
 }
 
-function viewOf(believed: Believed, done: Done): ImportView {
-  const { verdicts, evidence, cores, left } = done
-  const refused = verdicts.flatMap(refusedOf)
+function summarize(believed: Believed, results: ImportResults): ImportView {
+  const { verdicts, evidence, cores, left } = results
+  const refused = verdicts.flatMap(toRejection)
   const known = verdicts.filter(({ tag }) => tag === 'known' || tag === 'improved').length
   const fresh = verdicts.length - known - refused.length
-  const releases = uniqueReleases(done.releases)
+  const releases = uniqueReleases(results.releases)
   const stored = cores.stored.length
-  const isIdle = fresh + known === 0 || (left > 0 && stored + cores.known === 0)
+  const isUseless = fresh + known === 0 || (left > 0 && stored + cores.known === 0)
   const [first] = refused
-  if (isIdle && first !== undefined) {
+  if (isUseless && first !== undefined) {
     const name = first.id === null ? 'a statement' : `statement ${first.id.slice(0, 8)}`
-    throw new OtaError(first.code, `nothing of the file is of use: ${name}: ${first.text}`, {
+    throw new OtaError(first.code, `nothing could be imported: ${name}: ${first.text}`, {
       facts: { refused: refused.length, left }
     })
   }
@@ -211,41 +212,41 @@ function viewOf(believed: Believed, done: Done): ImportView {
     cores: { new: stored, known: cores.known, left },
     releases: releases.map(({ id }) => toName(id)),
     refused,
-    message: tookText({ fresh, evidence, stored }, releases)
+    message: formatSummary({ fresh, evidence, stored }, releases)
   }
 }
 
-function tookText(
-  took: { readonly fresh: number; readonly evidence: number; readonly stored: number },
+function formatSummary(
+  counts: { readonly fresh: number; readonly evidence: number; readonly stored: number },
   releases: readonly KnownRelease[]
 ): string {
-  const { fresh, evidence, stored } = took
+  const { fresh, evidence, stored } = counts
   const labels = releases.map(({ body }) => `"${escapeText(body.label)}"`).join(', ')
-  if (fresh + evidence + stored === 0) return 'nothing new: all of it was here already'
+  if (fresh + evidence + stored === 0) return 'nothing new to import'
   const parts = [
     ...(fresh === 0 ? [] : [amount(fresh, 'new statement')]),
-    ...(evidence === 0 ? [] : [`${amount(evidence, 'word')} of builders, brakes and beacons`]),
-    ...(stored === 0 ? [] : [`the bytes of ${labels}`])
+    ...(evidence === 0 ? [] : [amount(evidence, 'evidence record')]),
+    ...(stored === 0 ? [] : [`the content of ${labels}`])
   ]
-  const lacks = releases.length === 0 ? '; there are no bytes for this machine' : ''
-  return `took ${parts.join(', ')}${lacks}`
+  const suffix = releases.length === 0 ? '; the bundle has no content for this machine' : ''
+  return `imported ${parts.join(', ')}${suffix}`
 }
 
-function refusedOf(verdict: Verdict): readonly RefusedView[] {
+function toRejection(verdict: Verdict): readonly RefusedView[] {
   if (verdict.tag !== 'refused' && verdict.tag !== 'pending') return []
   const { id, code, message } = verdict
   return [{ id: id === null ? null : toName(id), code, text: message }]
 }
 
 function uniqueReleases(all: readonly KnownRelease[]): readonly KnownRelease[] {
-  const byId = new Map<string, KnownRelease>(all.map((one) => [toHex(one.id), one]))
+  const byId = new Map<string, KnownRelease>(all.map((candidate) => [toHex(candidate.id), candidate]))
   return [...byId.values()]
 }
 
-/** One line a refusal, for people. */
+/** Formats one line per rejected statement. */
 export function refusedLines({ refused }: Pick<ImportView, 'refused'>): readonly string[] {
   return refused.map(({ id, code, text }) => {
     const name = id === null ? 'a statement' : id.slice(0, 8)
-    return `${name} not taken: ${code}: ${escapeText(text)}`
+    return `${name} not imported: ${code}: ${escapeText(text)}`
   })
 }

@@ -1,19 +1,18 @@
 import type { Command } from '../../frame/program.ts'
 
-/** Commands by which releases travel as files; what they need is loaded late. */
+/** Help and flags of `import` and `export`. */
 export const bundles: readonly Command[] = [
   {
     name: 'import',
     usage: `Usage: ota-node import FILE [--all] [--home DIR] [--json]
 
-Takes in a bundle as if a peer had brought it: every statement is judged, bytes are stored only for
-releases that have their quorum here and only if they make the signed core, and the node installs by
-its own rules. A file that is not whole is refused whole. The daemon reads it, if one runs; else the
-next start finds what was taken.
-  --all                      bytes of all platforms, to carry them for others
+Imports a bundle, validating it like data from a peer. Content is stored only if its release has a
+quorum and it matches the signed hash. The node's usual install rules apply. A damaged file is
+rejected entirely. If no daemon is running, the import takes effect at the next start.
+  --all                      import content for all platforms, to seed it to other nodes
 
 Example:
-    $ ota-node import r8.bundle
+  $ ota-node import r8.bundle
 `,
     flags: { all: { type: 'switch' } },
     args: { min: 1, max: 1, what: 'a file' },
@@ -23,16 +22,16 @@ Example:
     name: 'export',
     usage: `Usage: ota-node export [RELEASE] -o FILE | --mirror DIR [--home DIR] [--json]
 
-Writes one file for a node that nobody reaches: all statements, and the bytes of RELEASE for this
-platform, patches as far as they are here; without RELEASE, of the newest release of this channel.
-Prints the newest join string with its checkpoint.
-  -o, --output FILE          a file that is there already is replaced
-  --mirror DIR               instead: brings a folder up to date, with the newest ten releases of
-                             this channel whose bytes are here, that a plain web server or a
-                             share gives to nodes ([mirrors] in their configuration)
+Writes a bundle for an offline node: all statements, plus the content and available patches of
+RELEASE for this platform. RELEASE defaults to the latest release of this channel. Prints the
+latest join string with its checkpoint.
+  -o, --output FILE          the bundle to write; an existing file is replaced
+  --mirror DIR               update a mirror folder instead, with the locally available content of
+                             this channel's latest ten releases; serve it from a web server or
+                             file share and list it under [mirrors] on other nodes
 
 Example:
-    $ ota-node export -o r8.bundle
+  $ ota-node export -o r8.bundle
 `,
     flags: { output: { type: 'text', short: 'o' }, mirror: { type: 'text' } },
     args: { min: 0, max: 1, what: 'one release' },

@@ -1,3 +1,4 @@
+/** Exports to a mirror: a folder that nodes read from a web server or file share. */
 import type { Carried } from '../../../feed/bundle/write.ts'
 import { writeMirror } from '../../../feed/mirror/write.ts'
 import type { CoreRef } from '../../../records/authority/release.ts'
@@ -13,14 +14,14 @@ import { coresOf, newestJoin } from './export.ts'
 import { evidenceOf } from './papers.ts'
 import type { Shelf } from './ports.ts'
 
-/** What a mirror holds now; ids are z32 names. */
+/** The mirror's contents after an export. Ids are z-base-32. */
 export interface MirrorView {
   readonly folder: string
   readonly join: string
   readonly releases: readonly string[]
   readonly statements: number
   readonly cores: number
-  /** Bytes of cores written now. */
+  /** Bytes of cores written by this export. */
   readonly written: number
   readonly message: string
 }
@@ -28,70 +29,70 @@ export interface MirrorView {
 export interface MirrorWish {
   /** Absolute path. */
   readonly folder: string
-  /** Releases whose cores are written, as far as they are here. */
+  /** Releases whose cores are written, if available locally. */
   readonly releases: readonly KnownRelease[]
-  /** Releases whose cores stay if they lie there; all others go. */
+  /** Releases whose existing cores stay in the mirror. All other cores are deleted. */
   readonly kept: readonly KnownRelease[]
   readonly signal?: AbortSignal
   readonly onBytes?: (bytes: number) => void
 }
 
-/** A mirror of a node keeps so many releases of its channel, as far as they are there. */
-const releasesMost = 10
+/** Number of releases of its channel that a node keeps in a mirror. */
+const maxReleases = 10
 
-/** What a node writes to a mirror: the release named, or the newest ones it has bytes of. */
+/** Selects the releases a node exports: the given one, or the latest of its channel. */
 export function mirrorWish(
   believed: Believed,
-  wish: {
+  options: {
     readonly folder: string
     readonly release: KnownRelease | null
     readonly channel: string
   }
 ): MirrorWish {
-  const kept = admittedReleases(believed, wish.channel).slice(0, releasesMost)
-  const releases = wish.release === null ? kept : [wish.release]
-  return { folder: wish.folder, releases, kept: [...kept, ...releases] }
+  const kept = admittedReleases(believed, options.channel).slice(0, maxReleases)
+  const releases = options.release === null ? kept : [options.release]
+  return { folder: options.folder, releases, kept: [...kept, ...releases] }
 }
 
-/** Brings a folder up to date that a web server or a share gives to nodes. */
-export async function exportMirror(shelf: Shelf, wish: MirrorWish): Promise<MirrorView> {
-  const { authority, disk } = shelf
+/** Creates or updates the mirror folder. */
+export async function exportMirror(storage: Shelf, options: MirrorWish): Promise<MirrorView> {
+  const { authority, disk } = storage
   const { believed } = authority
-  const { folder, releases, signal, onBytes } = wish
+  const { folder, releases, signal, onBytes } = options
   const cores: Carried[] = []
-  for (const known of releases) {
-    cores.push(...(await coresOf(shelf, known, { platform: null, partial: true })))
+  for (const release of releases) {
+    cores.push(...(await coresOf(storage, release, { platform: null, partial: true })))
   }
   const statements = authority.list().flatMap((id) => {
     const bytes = authority.read(id.id)
     return bytes === null ? [] : [{ id, bytes }]
   })
   const { network } = believed
-  const evidence = evidenceOf(shelf).map((bytes) => {
+  const evidence = evidenceOf(storage).map((bytes) => {
     return { id: evidenceId(decodeEvidence(bytes, network)), bytes }
   })
-  const made = await writeMirror(disk, folder, {
+  const result = await writeMirror(disk, folder, {
     network,
     statements,
     evidence,
     cores,
-    keep: wish.kept.flatMap(namedBy),
+    keep: options.kept.flatMap(referencedCores),
     ...(signal && { signal }),
     ...(onBytes && { onBytes })
   })
-  const counts = `${amount(statements.length, 'statement')}, ${amount(made.cores.length, 'core')}`
+  const counts = `${amount(statements.length, 'statement')}, ${amount(result.cores.length, 'core')}`
   return {
     folder,
     join: newestJoin(believed),
     releases: releases.map(({ id }) => toName(id)),
     statements: statements.length,
-    cores: made.cores.length,
-    written: made.written,
-    message: `${folder} holds ${counts}; ${formatSize(made.written)} written now`
+    cores: result.cores.length,
+    written: result.written,
+    message: `${folder} contains ${counts}; ${formatSize(result.written)} written`
   }
 }
 
-function namedBy({ body }: KnownRelease): readonly CoreRef[] {
+function referencedCores({ body }: KnownRelease): readonly CoreRef[] {
   const cores = body.artifacts.flatMap(({ tree, patch }) =>
     patch === null ? [tree] : [tree, patch]
   )

@@ -1,10 +1,10 @@
 import { resolve } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 
-/** Where a bundle is to be written. Throws `USAGE` for none, and for standard output. */
+/** Resolves the `-o` path of a bundle. Throws `USAGE` if it is missing or `-` (stdout). */
 export function outputOf(path: string | null): string {
   if (path === null || path === '-') {
-    throw new OtaError('USAGE', 'a bundle is written to a file', { hint: 'name it with -o FILE' })
+    throw new OtaError('USAGE', 'a bundle must be written to a file', { hint: 'specify it with -o FILE' })
   }
   return resolve(path)
 }

@@ -1,38 +1,41 @@
+/** Selects the signed records that go into a bundle or mirror. */
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { compareOrder } from '../../../trust/belief/order.ts'
 import type { Shelf } from './ports.ts'
 
-/** First byte of evidence in its wire form; what else is kept beside it is no evidence. */
+/** First byte of encoded evidence. The pool also persists other kinds of record. */
 const evidenceByte = 0x01
 
 /**
- * What a file or a mirror says: all that a peer would be given, so that no refusal stays behind,
- * and what builders, brakes and beacons said. Reports of nodes are left out: a bundle of evidence
- * that somebody picked proves nothing (docs/gate.md 13.3). With `release`, nothing newer than it in
- * its channel, and no other channel: a node that knew of it would wait for bytes it cannot get.
+ * Returns every statement a peer would get, so that no pause or abort is omitted, plus
+ * attestations, brakes and beacons. Node reports are excluded, because a hand-picked sample proves
+ * nothing.
+ *
+ * With `release`, newer releases and other channels are excluded too: the importing node would wait
+ * for content it cannot get.
  */
 export function papersOf(
   { authority, pool }: Pick<Shelf, 'authority' | 'pool'>,
   release: KnownRelease | null
 ): readonly Bytes[] {
   const { believed } = authority
-  const left = release === null ? new Set<string>() : leftOut(believed, release)
+  const excluded = release === null ? new Set<string>() : excludedReleases(believed, release)
   const statements = authority
     .list()
-    .filter(({ id }) => !left.has(toHex(id)))
+    .filter(({ id }) => !excluded.has(toHex(id)))
     .flatMap(({ id }) => authority.read(id) ?? [])
   return [...statements, ...evidenceOf({ pool })]
 }
 
-/** What builders, brakes and beacons said, as far as it is kept here. */
+/** Returns the persisted attestations, brakes and beacons. */
 export function evidenceOf({ pool }: Pick<Shelf, 'pool'>): readonly Bytes[] {
-  const wires = pool.kept().map(({ wire }) => wire)
-  return wires.filter((wire) => wire[0] === evidenceByte && wire.byteLength > 1)
+  const records = pool.kept().map(({ wire }) => wire)
+  return records.filter((wire) => wire[0] === evidenceByte && wire.byteLength > 1)
 }
 
-function leftOut({ held }: Believed, release: KnownRelease): ReadonlySet<string> {
+function excludedReleases({ held }: Believed, release: KnownRelease): ReadonlySet<string> {
   const { channel } = release.body
   const others = [...held.values()].flatMap(({ any }) => {
     if (any.tag !== 'release' || equal(any.known.id, release.id)) return []

@@ -5,17 +5,17 @@ import type { Pool } from '../../../crowd/pool.ts'
 import type { Offer } from '../../../crowd/ports.ts'
 import type { Store } from '../../../feed/store.ts'
 
-/** What a file is made from, and what it is taken into: a home, with its daemon or without. */
+/** The storage that bundles are exported from and imported into. */
 export interface Shelf {
   readonly disk: Disk
-  /** The folder whose disk the cores fill. */
+  /** The folder whose file system stores the cores; used to check free space. */
   readonly home: string
   readonly authority: Pick<Authority, 'believed' | 'intake' | 'list' | 'read'>
   readonly pool: Pick<Pool, 'kept'>
   readonly store: Pick<Store, 'hasWhole' | 'blocks' | 'buildTreeCore' | 'drop'>
   readonly nowMs: () => number
-  /** Takes in what a single key said, as if a peer had. */
-  readonly hear: (wire: Bytes) => Offer
-  /** Folder of an installed version, from which its tree core can be made; it may be missing. */
+  /** Accepts an evidence record as if a peer had sent it. */
+  readonly hear: (bytes: Bytes) => Offer
+  /** The folder of an installed version, for repacking its tree core. It may not exist. */
   readonly versionOf: (release: Bytes) => string | null
 }

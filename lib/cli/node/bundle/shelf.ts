@@ -7,11 +7,11 @@ import type { Shelf } from './ports.ts'
 
 export const platform = `${process.platform}-${process.arch}`
 
-/** A home as files see it. `hear` takes what single keys said: into the pool, or to peers too. */
+/** Adapts a home for import and export. `offerEvidence` may also forward evidence to peers. */
 export function shelfOf(
   { authority, clock, disk, home, pool }: Ground,
   store: Store,
-  hear: (wire: Uint8Array) => Offer
+  offerEvidence: (bytes: Uint8Array) => Offer
 ): Shelf {
   return {
     disk,
@@ -20,7 +20,7 @@ export function shelfOf(
     pool,
     store,
     nowMs: () => clock.wallMs(),
-    hear,
+    hear: offerEvidence,
     versionOf: (release) => join(home, 'versions', toName(release))
   }
 }

@@ -1,3 +1,4 @@
+/** Reads the app's environment variables from `[app] envFile`. */
 import { readFile } from 'node:fs/promises'
 import type { Bytes } from '../../../base/bytes.ts'
 import { typedText } from '../../../base/typed.ts'

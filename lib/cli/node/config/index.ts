@@ -1,16 +1,16 @@
 import type { Command } from '../../frame/program.ts'
 
-/** Commands about the configuration of a home; they need no daemon. */
+/** Help and flags of `config show` and `config check`. Neither needs a daemon. */
 export const configs: readonly Command[] = [
   {
     name: 'config show',
     usage: `Usage: ota-node config show [--home DIR] [--config FILE] [--json]
 
-Prints every value of the configuration and who set it: a flag, a variable OTA_NODE_SECTION_KEY, a
-file, or nobody (default). What is wrong with it is said instead.
+Prints every setting and its origin: a flag, an OTA_NODE_SECTION_KEY variable, a file, or the
+default. Prints an error instead if the configuration is invalid.
 
 Example:
-    $ ota-node config show
+  $ ota-node config show
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },
@@ -20,11 +20,11 @@ Example:
     name: 'config check',
     usage: `Usage: ota-node config check [--home DIR] [--config FILE] [--json]
 
-Reads the configuration as a daemon would and lists everything that is wrong with it at once, each
-with its file, line and key. Exit 2 if anything is.
+Validates the configuration and lists every error with its file, line and key. Exits with 2 if
+there are errors.
 
 Example:
-    $ ota-node config check --config /etc/upswell/demo.toml
+  $ ota-node config check --config /etc/upswell/demo.toml
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },

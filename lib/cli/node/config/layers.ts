@@ -1,3 +1,4 @@
+/** Reads and merges the configuration layers: main file, drop-ins and environment. */
 import { readdir, readFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { Bytes } from '../../../base/bytes.ts'
@@ -8,36 +9,36 @@ import type { Fault } from './read.ts'
 /** A partial configuration as nested plain values. */
 export type Layer = Readonly<Record<string, unknown>>
 
-/** What one place says. */
+/** A layer and its origin. */
 export interface Source {
   readonly layer: Layer
   readonly origin: string
-  /** As written, to find the line of a key; "" where there are no lines. */
+  /** The source text, for finding line numbers. Empty for flags and the environment. */
   readonly text: string
 }
 
 /**
- * The file and its drop-ins in number order, and those that are no TOML as faults;
- * `CONFIG_INVALID` when one cannot be read at all.
+ * Reads the file and its drop-ins in numeric order. Syntax errors are returned in `broken`. Throws
+ * `CONFIG_INVALID` if a file is unreadable.
  */
 export async function readFiles(
   file: string,
-  named: boolean
+  required: boolean
 ): Promise<{ readonly sources: readonly Source[]; readonly broken: readonly Fault[] }> {
   const sources: Source[] = []
   const broken: Fault[] = []
-  const take = (path: string, bytes: Bytes): void => {
-    const found = parseFile(bytes, path)
-    if ('key' in found) broken.push(found)
-    else sources.push(found)
+  const addFile = (path: string, bytes: Bytes): void => {
+    const parsed = parseFile(bytes, path)
+    if ('key' in parsed) broken.push(parsed)
+    else sources.push(parsed)
   }
   const main = await readBytes(file)
-  if (main === null && named) throw new OtaError('CONFIG_INVALID', `there is no file ${file}`)
-  if (main !== null) take(file, main)
+  if (main === null && required) throw new OtaError('CONFIG_INVALID', `there is no file ${file}`)
+  if (main !== null) addFile(file, main)
   for (const name of await listDropIns(`${file}.d`)) {
     const path = join(`${file}.d`, name)
     const bytes = await readBytes(path)
-    if (bytes !== null) take(path, bytes)
+    if (bytes !== null) addFile(path, bytes)
   }
   return { sources, broken }
 }
@@ -47,7 +48,7 @@ const hiddenOrBackup = /^[.#]|~$|\.(?:bak|old|orig|disabled|dpkg-\w+|rpm\w+)$/
 
 /** One warning for each file in `FILE.d` that is not read because of its name. */
 export async function dropInWarnings(file: string): Promise<readonly string[]> {
-  const names = await missingAs<string[]>([], () => readdir(`${file}.d`))
+  const names = await defaultIfMissing<string[]>([], () => readdir(`${file}.d`))
   return names
     .filter((name) => !dropInName.test(name) && !hiddenOrBackup.test(name))
     .toSorted()
@@ -55,15 +56,15 @@ export async function dropInWarnings(file: string): Promise<readonly string[]> {
 }
 
 async function listDropIns(folder: string): Promise<string[]> {
-  const names = await missingAs([], () => readdir(folder))
+  const names = await defaultIfMissing([], () => readdir(folder))
   return names.filter((name) => dropInName.test(name)).toSorted()
 }
 
 async function readBytes(path: string): Promise<Bytes | null> {
-  return await missingAs(null, () => readFile(path))
+  return await defaultIfMissing(null, () => readFile(path))
 }
 
-async function missingAs<T>(value: T, read: () => Promise<T>): Promise<T> {
+async function defaultIfMissing<T>(value: T, read: () => Promise<T>): Promise<T> {
   try {
     return await read()
   } catch (error) {
@@ -71,9 +72,9 @@ async function missingAs<T>(value: T, read: () => Promise<T>): Promise<T> {
     const { code } = error as NodeJS.ErrnoException
     if (code === 'ENOENT') return value
     const isDenied = code === 'EACCES' || code === 'EPERM'
-    const why = isDenied ? 'this user has no right to' : (code ?? 'fault')
-    const hint = isDenied ? { hint: 'run it as the user that the home belongs to' } : {}
-    throw new OtaError('CONFIG_INVALID', `the configuration cannot be read: ${why}`, {
+    const reason = isDenied ? 'permission denied' : (code ?? 'fault')
+    const hint = isDenied ? { hint: 'run the command as the owner of the home' } : {}
+    throw new OtaError('CONFIG_INVALID', `the configuration cannot be read: ${reason}`, {
       cause: error,
       ...hint
     })
@@ -81,15 +82,15 @@ async function missingAs<T>(value: T, read: () => Promise<T>): Promise<T> {
 }
 
 function parseFile(bytes: Bytes, origin: string): Source | Fault {
-  const found = readToml(bytes)
-  if ('values' in found) return { layer: found.values, origin, text: found.text }
-  const { line, reason, hint } = found
+  const parsed = readToml(bytes)
+  if ('values' in parsed) return { layer: parsed.values, origin, text: parsed.text }
+  const { line, reason, hint } = parsed
   return { key: '', origin, line, text: `${reason}; ${hint}` }
 }
 
 /**
- * `OTA_NODE_LEVEL=stage`, `OTA_NODE_SWARM_PORT=49737`; lists are separated by commas, and an empty
- * text is an empty one.
+ * Reads variables such as `OTA_NODE_LEVEL=stage` and `OTA_NODE_SWARM_PORT=49737`. Lists are
+ * comma-separated; an empty string is an empty list.
  */
 export function readEnv(env: Readonly<Record<string, string | undefined>>): Layer {
   const layer: Record<string, unknown> = {}
@@ -108,11 +109,11 @@ type Parse = (text: string) => unknown
 const asText: Parse = (value) => value
 const asNumber: Parse = (value) => (/^\d+$/.test(value) ? Number(value) : value)
 const asList: Parse = (value) =>
-  value.trim() === '' ? [] : value.split(',').map((one) => one.trim())
-const asFlag: Parse = (value) => (value === 'true' || value === 'false' ? value === 'true' : value)
-const asWords: Parse = (value) => (['public', 'none'].includes(value) ? value : asList(value))
+  value.trim() === '' ? [] : value.split(',').map((item) => item.trim())
+const asBoolean: Parse = (value) => (value === 'true' || value === 'false' ? value === 'true' : value)
+const asBootstrap: Parse = (value) => (['public', 'none'].includes(value) ? value : asList(value))
 
-/** The keys that an environment variable may set, and how its text is read. */
+/** The keys that environment variables can set, each with its parser. */
 const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: Parse])[] = [
   [null, 'network', asText],
   [null, 'invite', asText],
@@ -130,7 +131,7 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['app', 'linger', asText],
   ['policy', 'tier', asNumber],
   ['policy', 'attest', asNumber],
-  ['policy', 'build', asFlag],
+  ['policy', 'build', asBoolean],
   ['policy', 'urgent', asText],
   ['policy', 'consent', asText],
   ['policy', 'jitter', asText],
@@ -143,8 +144,8 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['swarm', 'port', asNumber],
   ['swarm', 'dataPort', asNumber],
   ['swarm', 'peers', asList],
-  ['swarm', 'bootstrap', asWords],
-  ['swarm', 'rendezvous', asFlag],
+  ['swarm', 'bootstrap', asBootstrap],
+  ['swarm', 'rendezvous', asBoolean],
   ['swarm', 'seed', asText],
   ['mirrors', 'urls', asList],
   ['mirrors', 'homes', asList],
@@ -158,27 +159,26 @@ const ENV_KEYS: readonly (readonly [section: string | null, key: string, parse: 
   ['hooks', 'timeout', asText]
 ]
 
-/** Lays `layer` over `into`, noting who set each key. */
+/** Deep-merges `layer` into `target` and records the origin of each key. */
 export function merge(
-  into: Record<string, unknown>,
+  target: Record<string, unknown>,
   layer: Layer,
-  note: { origin: string; origins: Map<string, string>; path: string }
+  tracking: { origin: string; origins: Map<string, string>; path: string }
 ): void {
   for (const [key, value] of Object.entries(layer)) {
     if (value === undefined) continue
-    const path = note.path === '' ? key : `${note.path}.${key}`
+    const path = tracking.path === '' ? key : `${tracking.path}.${key}`
     if (isTable(value)) {
-      const below = isTable(into[key]) ? { ...into[key] } : {}
-      merge(below, value, { ...note, path })
-      into[key] = below
+      const nested = isTable(target[key]) ? { ...target[key] } : {}
+      merge(nested, value, { ...tracking, path })
+      target[key] = nested
     } else {
-      into[key] = value
-      note.origins.set(path, note.origin)
+      target[key] = value
+      tracking.origins.set(path, tracking.origin)
     }
   }
 }
 
-/** A table of its own, no list and no value. */
 export function isTable(value: unknown): value is Record<string, unknown> {
   return typeof value === 'object' && value !== null && !Array.isArray(value)
 }

@@ -12,8 +12,8 @@ export function localApp(
 ): LocalApp {
   const { app, limits, policy, hooks } = config
   const listen = app.listen.map((text) => {
-    const at = text.indexOf('=')
-    return [text.slice(0, at), text.slice(at + 1).replace(/^tcp:/, '')] as const
+    const separator = text.indexOf('=')
+    return [text.slice(0, separator), text.slice(separator + 1).replace(/^tcp:/, '')] as const
   })
   return {
     command: rest ?? app.command,

@@ -1,3 +1,4 @@
+/** Loads and validates a node's configuration. */
 import { dirname, resolve } from 'node:path'
 import * as v from 'valibot'
 import { OtaError } from '../../../base/errors.ts'
@@ -8,15 +9,15 @@ import { isTable, merge, readEnv, readFiles, type Layer, type Source } from './l
 import { lineOf, linesOf } from './lines.ts'
 import { knownKeys, schema, type NodeConfig } from './schema.ts'
 
-/** The configuration and, per key that someone set, who set it. */
+/** The configuration, and the origin of each explicitly set key. */
 export interface Configured {
   readonly config: NodeConfig
   readonly origins: ReadonlyMap<string, string>
 }
 
-/** One thing that is wrong with a configuration, and where to look for it. */
+/** A configuration error and its location. */
 export interface Fault {
-  /** As `swarm.port`; "" where the whole file is at fault. */
+  /** A dotted key such as `swarm.port`, or "" if the error concerns the whole file. */
   readonly key: string
   /** Path of a file, `environment` or `flag`. */
   readonly origin: string
@@ -24,103 +25,100 @@ export interface Fault {
   readonly text: string
 }
 
-/** Where a configuration comes from. */
 export interface ConfigFrom {
   readonly file: string
-  /** Named by `--config`, so that it must be there. */
+  /** The file was given with `--config`, so it must exist. */
   readonly named: boolean
   readonly env: Readonly<Record<string, string | undefined>>
   readonly flags: Layer
 }
 
-/** What a configuration says, with everything that is wrong with it. */
 export interface Judged {
-  /** Null where there is a fault. */
+  /** Null if there are errors. */
   readonly found: Configured | null
   readonly faults: readonly Fault[]
 }
 
 /**
- * Reads the configuration of a home: flags win over `OTA_NODE_<SECTION>_<KEY>`, over drop-ins
- * (`FILE.d/NN-*.toml`, higher number wins), over the file, over defaults. Throws `CONFIG_INVALID`
- * that names every fault with its key and origin; also when `--config` names a file that is not
- * there.
+ * Reads a home's configuration. In order of precedence: flags, `OTA_NODE_<SECTION>_<KEY>`, drop-ins
+ * (`FILE.d/NN-*.toml`, highest number first), the file, defaults. Throws `CONFIG_INVALID` with the
+ * first error's key and origin, or if the `--config` file is missing.
  */
-export async function readConfig(from: ConfigFrom): Promise<Configured> {
-  const { found, faults } = await judgeConfig(from)
-  if (found !== null) return found
-  const more = faults.length === 1 ? '' : ` (and ${faults.length - 1} more)`
-  const [first] = faults
+export async function readConfig(inputs: ConfigFrom): Promise<Configured> {
+  const { found: loaded, faults: errors } = await judgeConfig(inputs)
+  if (loaded !== null) return loaded
+  const more = errors.length === 1 ? '' : ` (and ${errors.length - 1} more)`
+  const [first] = errors
   const text = first === undefined ? 'the configuration cannot be read' : faultText(first)
   throw new OtaError('CONFIG_INVALID', `${text}${more}`, {
     hint:
-      faults.length === 1
+      errors.length === 1
         ? 'see the keys with: ota-node config show'
         : 'see all of them with: ota-node config check'
   })
 }
 
-/** The same without a refusal: all faults at once, in the order in which they were found. */
-export async function judgeConfig(from: ConfigFrom): Promise<Judged> {
-  const { sources, broken } = await readFiles(from.file, from.named)
+/** Like `readConfig`, but returns all validation errors instead of throwing. */
+export async function judgeConfig(inputs: ConfigFrom): Promise<Judged> {
+  const { sources, broken } = await readFiles(inputs.file, inputs.named)
   const origins = new Map<string, string>()
   const merged: Record<string, unknown> = {}
   const all: readonly Source[] = [
     ...sources,
-    { layer: readEnv(from.env), origin: 'environment', text: '' },
-    { layer: from.flags, origin: 'flag', text: '' }
+    { layer: readEnv(inputs.env), origin: 'environment', text: '' },
+    { layer: inputs.flags, origin: 'flag', text: '' }
   ]
-  const faults: Fault[] = [...broken]
+  const errors: Fault[] = [...broken]
   for (const source of all) {
-    faults.push(...strangers(source))
-    merge(merged, onlyKnown(source.layer), { origin: source.origin, origins, path: '' })
+    errors.push(...findUnknownKeys(source))
+    merge(merged, dropUnknownKeys(source.layer), { origin: source.origin, origins, path: '' })
   }
   const result = v.safeParse(schema, merged)
   if (!result.success) {
-    for (const issue of result.issues) faults.push(faultOf(issue, { origins, sources: all }))
+    for (const issue of result.issues) errors.push(toConfigError(issue, { origins, sources: all }))
   }
-  if (faults.length > 0 || !result.success) return { found: null, faults }
-  return await withEnvFile({ config: result.output, origins }, dirname(from.file))
+  if (errors.length > 0 || !result.success) return { found: null, faults: errors }
+  return await withEnvFile({ config: result.output, origins }, dirname(inputs.file))
 }
 
 /** Merges `app.envFile`, resolved against `folder`, over `app.env`. */
-async function withEnvFile(found: Configured, folder: string): Promise<Judged> {
-  const { app } = found.config
-  if (app.envFile === null) return { found, faults: [] }
+async function withEnvFile(loaded: Configured, folder: string): Promise<Judged> {
+  const { app } = loaded.config
+  if (app.envFile === null) return { found: loaded, faults: [] }
   const origin = resolve(folder, app.envFile)
-  const { env, errors } = await readEnvFile(origin)
-  const faults = errors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
+  const { env, errors: envErrors } = await readEnvFile(origin)
+  const faults = envErrors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
   if (faults.length > 0) return { found: null, faults }
-  const config = { ...found.config, app: { ...app, env: { ...app.env, ...env } } }
-  const inline = originOf('app.env', found.origins)
-  const origins = new Map(found.origins).set(
+  const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
+  const inline = originOf('app.env', loaded.origins)
+  const origins = new Map(loaded.origins).set(
     'app.env',
     inline === null ? origin : `${inline}, ${origin}`
   )
   return { found: { config, origins }, faults }
 }
 
-/** `swarm.port (/etc/x.toml:12): what is wrong`. */
+/** Formats as `swarm.port (/etc/x.toml:12): message`. */
 export function faultText({ key, origin, line, text }: Fault): string {
   const where = line === null ? origin : `${origin}:${line}`
   return key === '' ? `${where} ${text}` : `${key} (${where}): ${text}`
 }
 
-function faultOf(
+function toConfigError(
   issue: v.BaseIssue<unknown>,
-  given: { readonly origins: ReadonlyMap<string, string>; readonly sources: readonly Source[] }
+  context: { readonly origins: ReadonlyMap<string, string>; readonly sources: readonly Source[] }
 ): Fault {
   const key = v.getDotPath(issue) ?? ''
-  const origin = originOf(key, given.origins) ?? 'configuration'
-  const source = given.sources.findLast((one) => one.origin === origin)
+  const origin = originOf(key, context.origins) ?? 'configuration'
+  const source = context.sources.findLast((item) => item.origin === origin)
   const line = source === undefined ? null : lineOf(linesOf(source.text), key)
   const text = issueText(issue)
   const isSecret = key === 'app.env' || key.startsWith('app.env.')
   return { key, origin, line, text: isSecret ? text.replace(/, got .*/s, '') : text }
 }
 
-/** Types as the parser names them, for people. */
-const typeWords: Readonly<Record<string, string>> = {
+/** Readable names for valibot's types. */
+const expectedTypeNames: Readonly<Record<string, string>> = {
   string: 'text in quotes',
   number: 'a number',
   boolean: 'true or false',
@@ -128,72 +126,72 @@ const typeWords: Readonly<Record<string, string>> = {
   Object: 'a table'
 }
 
-const gotWords: Readonly<Record<string, string>> = {
+const receivedTypeNames: Readonly<Record<string, string>> = {
   Array: 'a list',
   Object: 'a table',
   TomlDate: 'a time without quotes'
 }
 
-/** What is expected and what is there, where a key has no sentence of its own for it. */
+/** Describes the expected and actual value, using the schema's own message if it has one. */
 function issueText({ type, message, expected, received }: v.BaseIssue<unknown>): string {
   if (!message.startsWith('Invalid ') || expected === null) {
-    // Whatever is no text, number or truth value is received as a word; of a list, its length.
+    // Only strings, numbers and booleans are quoted. Otherwise `received` is a type name or a
+    // length.
     const isPlain = /^(?:"|[-\d]|true$|false$)/.test(received) && !type.endsWith('_length')
     if (!isPlain || message.includes(received)) return message
-    const value = received.replace(/\/\/.*@/, '//') // no login of an address
+    const value = received.replace(/\/\/.*@/, '//') // Strip credentials from URLs.
     return `${message}, got ${showHidden(value).slice(0, 80)}`
   }
   if (received === 'undefined') return 'is missing'
   const kinds = expected.replace(/^\((.*)\)$/, '$1').split(' | ')
-  const words = kinds.map((one) => typeWords[one] ?? one)
-  const [last = '', ...first] = words.toReversed()
+  const names = kinds.map((item) => expectedTypeNames[item] ?? item)
+  const [last = '', ...first] = names.toReversed()
   const all = first.length === 0 ? last : `${first.toReversed().join(', ')} or ${last}`
-  return `the value is ${all}, got ${gotWords[received] ?? showHidden(received)}`
+  return `the value must be ${all}, got ${receivedTypeNames[received] ?? showHidden(received)}`
 }
 
-/** Who set a key, else the nearest thing around it, else anything in it; null: nobody. */
+/** Returns the origin of a key, else of its nearest parent, else of a child. Null if unset. */
 export function originOf(key: string, origins: ReadonlyMap<string, string>): string | null {
-  for (let at = key; at !== ''; at = at.slice(0, Math.max(0, at.lastIndexOf('.')))) {
-    const origin = origins.get(at)
+  for (let prefix = key; prefix !== ''; prefix = prefix.slice(0, Math.max(0, prefix.lastIndexOf('.')))) {
+    const origin = origins.get(prefix)
     if (origin !== undefined) return origin
   }
   return [...origins].find(([name]) => name.startsWith(`${key}.`))?.[1] ?? null
 }
 
-/** Keys that nobody knows, each with what may have been meant. */
-function strangers({ layer, origin, text }: Source): readonly Fault[] {
+function findUnknownKeys({ layer, origin, text }: Source): readonly Fault[] {
   const lines = linesOf(text)
-  const faults: Fault[] = []
-  const look = (section: string, table: Layer): void => {
+  const errors: Fault[] = []
+  const visit = (section: string, table: Layer): void => {
     const known = knownKeys[section] ?? []
     for (const [key, value] of Object.entries(table)) {
       const path = section === '' ? key : `${section}.${key}`
       if (value === undefined) continue
       if (known.includes(key)) {
-        if (section === '' && isTable(value) && key in knownKeys) look(key, value)
+        if (section === '' && isTable(value) && key in knownKeys) visit(key, value)
         continue
       }
-      const said = `unknown key${meantBy(key, known)}`
-      faults.push({ key: path, origin, line: lineOf(lines, path), text: said })
+      const message = `unknown key${suggestKey(key, known)}`
+      errors.push({ key: path, origin, line: lineOf(lines, path), text: message })
     }
   }
-  look('', layer)
-  return faults
+  visit('', layer)
+  return errors
 }
 
-/** A key of another table, as below a heading that ends none before it; else one like it. */
-function meantBy(key: string, known: readonly string[]): string {
-  const home = Object.keys(knownKeys).find((section) => knownKeys[section]?.includes(key) === true)
-  if (home === '') return ' here: it stands above the first [table]'
-  if (home !== undefined) return ` here: it belongs to [${home}]`
-  const near = suggest(key, known)
-  return near === null ? '' : `, did you mean "${near}"?`
+/** Suggests the section that the key belongs in, or else a similarly spelled key. */
+function suggestKey(key: string, known: readonly string[]): string {
+  const owner = Object.keys(knownKeys).find((section) => knownKeys[section]?.includes(key) === true)
+  if (owner === '') return ' here: it belongs above the first [table]'
+  if (owner !== undefined) return ` here: it belongs to [${owner}]`
+  const suggestion = suggest(key, known)
+  return suggestion === null ? '' : `, did you mean "${suggestion}"?`
 }
 
-function onlyKnown(layer: Layer): Layer {
-  const kept = Object.entries(layer).filter(([key]) => knownKeys['']?.includes(key) === true)
+function dropUnknownKeys(layer: Layer): Layer {
+  const entries = Object.entries(layer).filter(([key]) => knownKeys['']?.includes(key) === true)
   return Object.fromEntries(
-    kept.map(([key, value]) => {
+    entries.map(([key, value]) => {
       const known = knownKeys[key]
       if (known === undefined || !isTable(value)) return [key, value] as const
       const inner = Object.entries(value).filter(([name]) => known.includes(name))

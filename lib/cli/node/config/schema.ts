@@ -1,3 +1,4 @@
+/** The schema and defaults of `ota-node.toml`. */
 import * as v from 'valibot'
 import { isDestination } from '../../../records/ota-json/decode.ts'
 import {
@@ -13,42 +14,42 @@ import {
   word
 } from './values.ts'
 
-/** `name=tcp:host:port`, as the operator moves a listen address of `ota.json`. */
+/** `name=tcp:host:port`, which overrides a listen address of `ota.json`. */
 const listenSyntax = /^[a-z0-9][a-z0-9.-]*=tcp:.+:\d{1,5}$/
 const listenText = v.pipe(
   v.string(),
-  v.regex(listenSyntax, 'an address is NAME=tcp:HOST:PORT, as http=tcp:127.0.0.1:8080')
+  v.regex(listenSyntax, 'an address must be NAME=tcp:HOST:PORT, such as http=tcp:127.0.0.1:8080')
 )
-/** Word for word as a release declares it: a strike that is no destination would strike nothing. */
+/** Compared literally with a release's destinations, so a malformed one would match nothing. */
 const destination = v.pipe(
   v.string(),
-  v.check(isDestination, 'a destination is tcp:HOST:PORT, udp:HOST:PORT or udp:dht')
+  v.check(isDestination, 'a destination must be tcp:HOST:PORT, udp:HOST:PORT or udp:dht')
 )
-const count = (min: number, max: number) =>
+const integer = (min: number, max: number) =>
   v.pipe(
-    v.number('the value is a whole number'),
-    v.integer('the value is a whole number'),
-    v.minValue(min, `the value is at least ${min}`),
-    v.maxValue(max, `the value is at most ${max}`)
+    v.number('the value must be a whole number'),
+    v.integer('the value must be a whole number'),
+    v.minValue(min, `the value must be at least ${min}`),
+    v.maxValue(max, `the value must be at most ${max}`)
   )
-const orNull = <T extends v.GenericSchema>(of: T) => v.optional(v.nullable(of), null)
-const argv = v.pipe(v.array(v.string()), v.minLength(1, 'no program is named'))
-const insistence = v.optional(v.picklist(['prefer', 'require', 'off']), 'prefer')
+const orNull = <T extends v.GenericSchema>(inner: T) => v.optional(v.nullable(inner), null)
+const argv = v.pipe(v.array(v.string()), v.minLength(1, 'the command is empty'))
+const checkPolicy = v.optional(v.picklist(['prefer', 'require', 'off']), 'prefer')
 const portMax = 65_535
 const channelName = v.pipe(
   v.string(),
-  v.regex(/^[a-z0-9][a-z0-9.-]{0,31}$/, 'a channel has small letters, digits, dots and dashes')
+  v.regex(/^[a-z0-9][a-z0-9.-]{0,31}$/, 'a channel may contain only a-z, 0-9, dots and dashes')
 )
 
 const app = v.strictObject({
   command: orNull(argv),
-  // Whom the app runs as, as NAME or UID:GID; needs a launcher that runs as root.
+  // The app's user, as NAME or UID:GID. Requires a launcher that runs as root.
   user: orNull(word),
   env: v.optional(environment, {}),
   // NAME=value lines, merged into `env` when the configuration is read.
   envFile: orNull(word),
   listen: v.optional(v.array(listenText), []),
-  // Addresses that the launcher may hold at all, as HOST:PORT; unset: any a release names.
+  // Allowlist of HOST:PORT addresses the launcher may bind. Unset allows any.
   addresses: orNull(v.array(v.string())),
   health: v.optional(probes, []),
   healthInterval: orNull(duration),
@@ -59,67 +60,67 @@ const app = v.strictObject({
 })
 
 const policy = v.strictObject({
-  // 0: as late as the certificate says. Readers see that one only, so a node that puts itself later
-  // is not counted, and by default everybody must be.
+  // 0 uses the certificate's tier. Other nodes see only that tier, so a node that picks a later one
+  // is not counted.
   tier: v.optional(v.picklist([0, 1, 2]), 0),
-  // Organisations that must attest a release here; counts where it is more than the trust says.
-  attest: v.optional(count(0, 64), 0),
-  // Build releases that carry their source, and run none that comes out other than signed.
+  // Number of organisations that must attest a release. Applies if higher than the trust's.
+  attest: v.optional(integer(0, 64), 0),
+  // Build releases that include their source, and reject any that do not reproduce.
   build: v.optional(v.boolean(), false),
   windows: v.optional(windows, []),
-  // Windows hold for urgent releases as well, where this is "no".
+  // With "no", urgent releases also wait for a maintenance window.
   urgent: v.optional(v.picklist(['yes', 'no']), 'yes'),
   consent: v.optional(v.picklist(['none', 'notify', 'ask']), 'none'),
-  // A random delay of this node of up to so much, beside that of the release.
+  // Maximum random delay on this node, in addition to the release's.
   jitter: orNull(duration),
-  shadow: insistence,
-  phoneHome: insistence,
-  // A plan may ask controls to start anew what they run; who says "no" is compared with nobody.
+  shadow: checkPolicy,
+  phoneHome: checkPolicy,
+  // A plan may ask control nodes to restart. With "no", this node is left out of the comparison.
   shamRestart: v.optional(v.picklist(['yes', 'no']), 'yes'),
-  // Destinations that a release may not count on here, however it declares them.
+  // Destinations that are disallowed here even if a release declares them.
   strike: v.optional(v.array(destination), []),
-  // A migration is never replaced: where this is "refuse", a release that needs one is not taken.
+  // Migrations cannot be overridden. With "refuse", a release that needs one is not installed.
   migrations: v.optional(v.picklist(['run', 'refuse']), 'run')
 })
 
 const swarm = v.strictObject({
   host: orNull(word),
-  port: v.optional(count(0, portMax), 0),
-  // TCP port for data connections, over which the bytes of releases cost less processor time.
-  dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), count(1, portMax)]), 'any'),
+  port: v.optional(integer(0, portMax), 0),
+  // TCP port for data connections, which transfer releases with less CPU.
+  dataPort: v.optional(v.union([v.literal('any'), v.literal('off'), integer(1, portMax)]), 'any'),
   peers: v.optional(peers, []),
   bootstrap: v.optional(
     v.union(
       [v.literal('public'), v.literal('none'), v.array(hostPort)],
-      'bootstrap is "public", "none" or a list of HOST:PORT'
+      'bootstrap must be "public", "none" or a list of HOST:PORT'
     ),
     'public'
   ),
   rendezvous: v.optional(v.boolean(), false),
-  // What is carried for others: every tree, one node in four each tree, or none.
+  // Which trees to seed: all, about one in four, or none.
   seed: v.optional(v.picklist(['full', 'sparse', 'off']), 'full')
 })
 
-// Folders, or folders of a web server, that hold what `ota-publish export --mirror` writes.
+// Folders or URLs that serve the output of `ota-publish export --mirror`.
 const mirrors = v.strictObject({
   urls: v.optional(v.pipe(v.array(mirrorText), v.maxLength(16)), []),
-  // Other homes of this machine: a release that lies in one of them is copied, not fetched.
+  // Other homes on this machine. A release found there is copied instead of downloaded.
   homes: v.optional(v.pipe(v.array(v.string()), v.maxLength(16)), [])
 })
 
 const limits = v.strictObject({
-  // Bytes per second of trees and patches sent to others; statements are never held back.
-  upload: orNull(count(16_384, Number.MAX_SAFE_INTEGER)),
-  // Stored bytes above which no tree is made whole for others.
-  seeds: orNull(count(0, Number.MAX_SAFE_INTEGER)),
-  // Of the app; the smaller one of these and those of `ota.json` holds.
+  // Upload limit for trees and patches, in bytes per second. Statements are never throttled.
+  upload: orNull(integer(16_384, Number.MAX_SAFE_INTEGER)),
+  // No more trees are prepared for seeding once this many bytes are stored.
+  seeds: orNull(integer(0, Number.MAX_SAFE_INTEGER)),
+  // Limits for the app. If `ota.json` also sets one, the lower value applies.
   memory: orNull(size),
-  pids: orNull(count(1, 4_194_304)),
-  nofile: orNull(count(16, 1_048_576)),
+  pids: orNull(integer(1, 4_194_304)),
+  nofile: orNull(integer(16, 1_048_576)),
   disk: orNull(size)
 })
 
-// Programs of the operator around a change of version, outside of the jail.
+// Operator commands that run before and after a version change, outside the sandbox.
 const hooks = v.strictObject({
   dialect: v.optional(v.picklist(['upswell', 'mender', 'cosmovisor']), 'upswell'),
   before: orNull(argv),
@@ -127,22 +128,22 @@ const hooks = v.strictObject({
   timeout: v.optional(duration, '10m')
 })
 
-// A network of the daemon's own: its signers release daemons, and never those of the app.
+// The self-update network. Only its signers, not the app's, can release a daemon.
 const self = v.strictObject({
   network: orNull(joinText),
   invite: orNull(word),
-  slot: orNull(count(0, portMax)),
+  slot: orNull(integer(0, portMax)),
   level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
   channel: v.optional(channelName, 'stable'),
   peers: v.optional(peers, []),
   mirrors: v.optional(v.pipe(v.array(mirrorText), v.maxLength(16)), [])
 })
 
-/** Every key there is; one that is not here is an error. Defaults make an empty file usable. */
+/** Unknown keys are errors. Every key has a default, so an empty file is valid. */
 export const schema = v.strictObject({
   network: orNull(joinText),
   invite: orNull(word),
-  slot: orNull(count(0, portMax)),
+  slot: orNull(integer(0, portMax)),
   level: v.optional(v.picklist(['auto', 'stage', 'notify']), 'auto'),
   channel: v.optional(channelName, 'stable'),
   app: v.optional(app, {}),
@@ -154,7 +155,7 @@ export const schema = v.strictObject({
   self: v.optional(self, {})
 })
 
-/** Keys by section; the section "" is the top. */
+/** Keys by section. The section "" is the top level. */
 export const knownKeys: Readonly<Record<string, readonly string[]>> = {
   '': Object.keys(schema.entries),
   app: Object.keys(app.entries),
@@ -166,5 +167,5 @@ export const knownKeys: Readonly<Record<string, readonly string[]>> = {
   self: Object.keys(self.entries)
 }
 
-/** What the operator wants of this node, every key with a value. Times in milliseconds. */
+/** A node's configuration with defaults applied. Durations are in milliseconds. */
 export type NodeConfig = v.InferOutput<typeof schema>

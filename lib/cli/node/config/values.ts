@@ -1,3 +1,4 @@
+/** Schemas for individual configuration values. */
 import * as v from 'valibot'
 import { isOtaError } from '../../../base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../../base/units.ts'
@@ -10,63 +11,63 @@ import { parseJoin } from '../../../trust/join.ts'
 import { parseDuration, parseSize } from '../../frame/units.ts'
 import { zoneOffset } from './zone.ts'
 
-/** A text that another function reads; what it throws as `OtaError` is the fault of the key. */
-function read<T>(parse: (text: string) => T, what?: string) {
+/** Wraps a string parser as a schema. An `OtaError` from it becomes a validation issue. */
+function parsedString<T>(parse: (text: string) => T, expectation?: string) {
   return v.pipe(
-    v.string(what),
+    v.string(expectation),
     v.rawTransform(({ dataset, addIssue, NEVER }): T => {
       try {
         return parse(dataset.value)
       } catch (error) {
         if (!isOtaError(error)) throw error
         const { message } = error
-        addIssue({ message: what === undefined ? message : `${what}, got "${dataset.value}"` })
+        addIssue({ message: expectation === undefined ? message : `${expectation}, got "${dataset.value}"` })
         return NEVER
       }
     })
   )
 }
 
-/** As `90s`, in ms. */
-export const duration = read(
+/** A duration such as `90s`, parsed to milliseconds. */
+export const duration = parsedString(
   (text) => parseDuration(text, 'the value'),
-  'the value is a duration in quotes, as "90s" or "10m"'
+  'the value must be a duration in quotes, such as "90s" or "10m"'
 )
 
 /** Bytes as a number, or as `512MiB`. */
 export const size = v.union(
-  [v.pipe(v.number(), v.integer(), v.minValue(1)), read((text) => parseSize(text, 'the value'))],
-  'the value is a size: a number of bytes, or text like "512MiB"'
+  [v.pipe(v.number(), v.integer(), v.minValue(1)), parsedString((text) => parseSize(text, 'the value'))],
+  'the value must be a size: a number of bytes, or text like "512MiB"'
 )
 
-/** A name, an address or a path: a space at an end is a slip, and no value has one. */
+/** A name, address or path. Leading or trailing whitespace is always a mistake. */
 export const word = v.pipe(
   v.string(),
-  v.regex(/^\S(?:.*\S)?$/s, 'the value is empty, or has a space at an end')
+  v.regex(/^\S(?:.*\S)?$/s, 'the value is empty, or starts or ends with a space')
 )
 
-const place = '[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?:[0-9]{1,5}'
+const hostPortPattern = '[a-zA-Z0-9](?:[a-zA-Z0-9.-]*[a-zA-Z0-9])?:[0-9]{1,5}'
 
 export const hostPort = v.pipe(
   v.string(),
-  v.regex(RegExp(`^${place}$`), 'an address is HOST:PORT; "public" and "none" stand alone')
+  v.regex(RegExp(`^${hostPortPattern}$`), 'an address must be HOST:PORT; "public" and "none" cannot be listed')
 )
 
 /** Peers by address and key, which is in z-base-32 or hex. */
 export const peers = v.array(
   v.pipe(
     v.string(),
-    v.regex(RegExp(`^${place}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`), 'a peer is HOST:PORT#KEY')
+    v.regex(RegExp(`^${hostPortPattern}#(?:[a-z0-9]{52}|[0-9a-f]{64})$`), 'a peer must be HOST:PORT#KEY')
   )
 )
 
-/** A join string, kept as it is written once it can be read. */
-export const joinText = read((text) => (parseJoin(text), text))
+/** A join string, validated but kept as text. */
+export const joinText = parsedString((text) => (parseJoin(text), text))
 
-/** Where a mirror lies, kept as it is written once it can be read. */
-export const mirrorText = read((text) => (mirrorPlace(text), text))
+/** A mirror URL or path, validated but kept as text. */
+export const mirrorText = parsedString((text) => (mirrorPlace(text), text))
 
-/** Variables for the app; those that the node sets itself, or that load code, are refused. */
+/** The app's variables. Names that the node sets itself, or that load code, are rejected. */
 export const environment = v.pipe(
   v.record(v.string(), v.string()),
   v.rawCheck(({ dataset, addIssue }) => {
@@ -77,19 +78,19 @@ export const environment = v.pipe(
   })
 )
 
-/** A window as it is written in a configuration. */
+/** Formats a maintenance window as TOML. */
 export function windowText({ days, startMinute, lengthMs, tz }: Window): string {
-  const on = dayNames.filter((_, day) => (days & (1 << day)) !== 0)
-  const when = on.length === dayNames.length ? 'daily' : on.join(',')
+  const activeDays = dayNames.filter((_, day) => (days & (1 << day)) !== 0)
+  const when = activeDays.length === dayNames.length ? 'daily' : activeDays.join(',')
   const [hours, minutes] = [Math.floor(startMinute / 60), startMinute % 60]
-  const start = [hours, minutes].map((one) => String(one).padStart(2, '0')).join(':')
+  const start = [hours, minutes].map((value) => String(value).padStart(2, '0')).join(':')
   const units = [
     ['h', HOUR],
     ['m', MINUTE],
     ['s', SECOND],
     ['ms', 1]
   ] as const
-  const [unit, ms] = units.find(([, one]) => lengthMs % one === 0) ?? ['ms', 1]
+  const [unit, ms] = units.find(([, value]) => lengthMs % value === 0) ?? ['ms', 1]
   const length = `${lengthMs / ms}${unit}`
   return `{ days = "${when}", start = "${start}", length = "${length}", tz = "${tz}" }`
 }
@@ -105,14 +106,14 @@ const window = v.pipe(
     const { days: text, start, length: lengthMs, tz } = dataset.value
     const days = daysOf(text)
     const startMinute = minuteOf(start)
-    const faults = [
-      days === null ? `days are like "sat,sun", "mon-fri" or "daily", got "${text}"` : null,
-      startMinute === null ? `start is a time of the day like "02:00", got "${start}"` : null,
-      lengthMs < 10 * MINUTE || lengthMs > 7 * DAY ? 'length is from 10m to 7d' : null,
-      zoneOffset(tz, 0) === null ? `this machine knows no time zone "${tz}"` : null
-    ].filter((fault) => fault !== null)
-    for (const message of faults) addIssue({ message })
-    if (faults.length > 0 || days === null || startMinute === null) return NEVER
+    const errors = [
+      days === null ? `days must be like "sat,sun", "mon-fri" or "daily", got "${text}"` : null,
+      startMinute === null ? `start must be a time of day like "02:00", got "${start}"` : null,
+      lengthMs < 10 * MINUTE || lengthMs > 7 * DAY ? 'length must be from 10m to 7d' : null,
+      zoneOffset(tz, 0) === null ? `unknown time zone "${tz}"` : null
+    ].filter((error) => error !== null)
+    for (const message of errors) addIssue({ message })
+    if (errors.length > 0 || days === null || startMinute === null) return NEVER
     return { days, startMinute, lengthMs, tz }
   })
 )
@@ -131,8 +132,8 @@ const probe = v.union(
         expect: v.optional(v.pipe(v.number(), v.integer(), v.minValue(100), v.maxValue(599)), 200)
       }),
       v.transform(({ http, expect }): Probe => {
-        const at = http.indexOf(':')
-        return { tag: 'http', listen: http.slice(0, at), path: http.slice(at + 1), expect }
+        const colon = http.indexOf(':')
+        return { tag: 'http', listen: http.slice(0, colon), path: http.slice(colon + 1), expect }
       })
     ),
     v.pipe(
@@ -144,8 +145,8 @@ const probe = v.union(
       v.transform(({ command }): Probe => ({ tag: 'command', run: command }))
     )
   ],
-  'a probe is { http = "NAME:/path" }, { tcp = "NAME" } or { command = ["PROGRAM"] }'
+  'a probe must be { http = "NAME:/path" }, { tcp = "NAME" } or { command = ["PROGRAM"] }'
 )
 
-/** What is asked beside the release's own probe. */
+/** Health probes that run in addition to the release's own. */
 export const probes = v.pipe(v.array(probe), v.maxLength(16))

@@ -3,28 +3,28 @@ import type { ZoneOffset } from '../../../rollout/decide/windows.ts'
 
 const formats = new Map<string, Intl.DateTimeFormat | null>()
 
-/** Offsets of IANA time zones, daylight saving included, from the tables of this Node. */
+/** Returns the UTC offset of an IANA time zone at a given time, including daylight saving. */
 export const zoneOffset: ZoneOffset = (tz, atMs) => {
-  const format = formatOf(tz)
+  const format = getFormat(tz)
   if (format === null) return null
   const name = format.formatToParts(atMs).find(({ type }) => type === 'timeZoneName')?.value ?? ''
   const [, sign, hours, minutes, seconds] =
     /^GMT(?:([+-])(\d\d):(\d\d)(?::(\d\d))?)?$/.exec(name) ?? []
-  const size =
+  const offsetMs =
     Number(hours ?? 0) * HOUR + Number(minutes ?? 0) * MINUTE + Number(seconds ?? 0) * SECOND
-  return sign === '-' ? -size : size
+  return sign === '-' ? -offsetMs : offsetMs
 }
 
-function formatOf(tz: string): Intl.DateTimeFormat | null {
-  const held = formats.get(tz)
-  if (held !== undefined) return held
-  const format = made(tz)
+function getFormat(tz: string): Intl.DateTimeFormat | null {
+  const cached = formats.get(tz)
+  if (cached !== undefined) return cached
+  const format = createFormat(tz)
   formats.set(tz, format)
   return format
 }
 
-/** Null for a zone that is not in the tables: a window in it never opens. */
-function made(timeZone: string): Intl.DateTimeFormat | null {
+/** Returns null for an unknown zone. A window in such a zone never opens. */
+function createFormat(timeZone: string): Intl.DateTimeFormat | null {
   try {
     return new Intl.DateTimeFormat('en-US', { timeZone, timeZoneName: 'longOffset' })
   } catch (error) {

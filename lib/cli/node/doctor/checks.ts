@@ -18,16 +18,16 @@ export async function examineAll(context: Context): Promise<readonly Finding[]> 
   const home = homeOf(context)
   const disk = realDisk()
   const { file, named } = configFileOf(context)
-  const { found, faults } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
-  const configs = faults.map((fault) =>
-    finding('config', 'fail', faultText(fault), 'mend that line, then: ota-node config check')
+  const { found: loaded, faults: errors } = await judgeConfig({ file, named, env: context.terminal.env, flags: {} })
+  const configFindings = errors.map((error) =>
+    finding('config', 'fail', faultText(error), 'fix that line, then run: ota-node config check')
   )
-  if (found === null) return configs
-  const { config } = found
-  const sound = finding('config', 'ok', 'the configuration is sound')
+  if (loaded === null) return configFindings
+  const { config } = loaded
+  const configOk = finding('config', 'ok', 'the configuration is valid')
   if ((await disk.stat(home)) === null) {
     const text = `there is no home at ${home}`
-    return [sound, finding('home', 'fail', text, 'run: ota-node join JOIN, then: ota-node run')]
+    return [configOk, finding('home', 'fail', text, 'run: ota-node join JOIN, then: ota-node run')]
   }
   const { user } = config.app
   const { shadow, phoneHome } = config.policy
@@ -35,41 +35,41 @@ export async function examineAll(context: Context): Promise<readonly Finding[]> 
   const { jail } = facts.capabilities
   const jailed = jail === null ? [] : [await checkJailedNode(jail, shadow)]
   const machine = judgeMachine(facts, { user, shadow, phoneHome })
-  const builds = config.policy.build ? [await building()] : []
-  const { status, feeds } = await asked(context)
+  const builds = config.policy.build ? [await checkBuildTools()] : []
+  const { status, feeds } = await queryDaemon(context)
   const believed = (await readBelief(disk, home))?.believed ?? null
   const network = judgeNetwork({ nowMs: Date.now(), status, feeds, believed, config })
   const ignored = (await dropInWarnings(file)).map((text) =>
     finding('config', 'warn', text, 'rename or remove the file')
   )
-  return [sound, ...ignored, ...machine, ...jailed, ...builds, ...network]
+  return [configOk, ...ignored, ...machine, ...jailed, ...builds, ...network]
 }
 
-/** Whether what `[policy] build` asks for can be done here. */
-async function building(): Promise<Finding> {
+/** Checks that this machine can build from source, as `[policy] build` requires. */
+async function checkBuildTools(): Promise<Finding> {
   try {
     await new SourceBuilder(realDisk()).check()
-    return finding('build', 'ok', 'releases that bring their source are built here')
+    return finding('build', 'ok', 'releases that include their source are built on this machine')
   } catch (error) {
     if (!isOtaError(error, 'CANNOT_BUILD')) throw error
     const next = 'install git and bubblewrap, or allow user namespaces'
-    return finding('build', 'fail', `[policy] build cannot be done here: ${error.message}`, next)
+    return finding('build', 'fail', `[policy] build is not possible: ${error.message}`, next)
   }
 }
 
-interface Asked {
+interface DaemonReport {
   readonly status: NodeStatus | null
   readonly feeds: readonly { readonly key: string; readonly state: string }[]
 }
 
-/** What the daemon says, if one is there. */
-async function asked(context: Context): Promise<Asked> {
+/** Returns a null status if no daemon is running. */
+async function queryDaemon(context: Context): Promise<DaemonReport> {
   const socket = await controlSocket(context)
   try {
     const status = await callDaemon(socket, { method: 'GET', path: '/status' })
     const trust = await callDaemon(socket, { method: 'GET', path: '/trust' })
-    // The daemon of this build answers in the shapes of `node` and of the dump.
-    const { feeds } = trust as Pick<Asked, 'feeds'>
+    // These routes return a `NodeStatus` and a `TrustDump`.
+    const { feeds } = trust as Pick<DaemonReport, 'feeds'>
     return { status: status as NodeStatus, feeds }
   } catch (error) {
     if (isOtaError(error, 'NO_PEERS')) return { status: null, feeds: [] }

@@ -13,7 +13,7 @@ import type { DumpInput } from './input.ts'
 import { channelsIn, controlsIn, floorsIn } from './releases.ts'
 import type { FeedState, Span, TrustDump, TrustRef, TrustState, Waiting } from './types.ts'
 
-/** Everything a node believes, as plain JSON; nothing of it is judged here. */
+/** Converts a node's trust state to plain JSON. Performs no validation. */
 export function dumpOf(input: DumpInput): TrustDump {
   const { source, believed } = input
   const { network, trust, trusts, fork, checkpoint, adopted } = believed
@@ -22,14 +22,14 @@ export function dumpOf(input: DumpInput): TrustDump {
     source,
     network: { id: toName(network), name: trust?.body.name ?? null },
     join: formatJoin(network, trust && { version: trust.body.version, id: trust.id }),
-    checkpoint: checkpoint && pointOf(checkpoint),
-    adopted: adopted && pointOf(adopted),
-    trust: trust && trustIn(trust),
-    chain: trusts.map((one) => ({ ...refOf(one), ...spanOf(one.body) })),
-    fork: fork.map(refOf),
+    checkpoint: checkpoint && checkpointRef(checkpoint),
+    adopted: adopted && checkpointRef(adopted),
+    trust: trust && dumpTrust(trust),
+    chain: trusts.map((entry) => ({ ...trustRef(entry), ...validity(entry.body) })),
+    fork: fork.map(trustRef),
     digest: toName(authorityDigest(believed)),
     signedDateMs: signedDateMs(believed),
-    heights: heightsIn(input),
+    heights: dumpHeights(input),
     channels: channelsIn(believed),
     controls: controlsIn(believed),
     floors: floorsIn(believed),
@@ -39,8 +39,8 @@ export function dumpOf(input: DumpInput): TrustDump {
     revokes: believed.revokes.map(({ id, body: { invite, slots } }) => {
       return { id: toName(id), invite: toName(invite), slots }
     }),
-    ...waitingIn(believed),
-    feeds: feedsIn(input),
+    ...dumpWaiting(believed),
+    feeds: dumpFeeds(input),
     freshness: freshnessIn(input),
     claim: claimIn(input),
     brakes: brakesIn(input),
@@ -48,36 +48,36 @@ export function dumpOf(input: DumpInput): TrustDump {
   }
 }
 
-function refOf({ id, body }: KnownTrust): TrustRef {
+function trustRef({ id, body }: KnownTrust): TrustRef {
   return { version: body.version, id: toName(id) }
 }
 
-function pointOf({ version, id }: Checkpoint): TrustRef {
+function checkpointRef({ version, id }: Checkpoint): TrustRef {
   return { version, id: toName(id) }
 }
 
-function spanOf({ epoch, issuedMs, expiresMs }: Trust): Span {
+function validity({ epoch, issuedMs, expiresMs }: Trust): Span {
   return { epoch, issuedMs, expiresMs }
 }
 
-function trustIn(known: KnownTrust): TrustState {
+function dumpTrust(known: KnownTrust): TrustState {
   const { name, membership, access, protoLow, protoHigh, feeds, roles } = known.body
   return {
-    ...refOf(known),
-    ...spanOf(known.body),
+    ...trustRef(known),
+    ...validity(known.body),
     name,
     membership,
     access,
     protoLow,
     protoHigh,
     feeds: feeds.map(toName),
-    roles: roles.map(roleIn)
+    roles: roles.map(dumpRole)
   }
 }
 
 const roleNames = new Map(Object.entries(ROLE).map(([name, number]) => [number as number, name]))
 
-function roleIn({ role, threshold, members }: Role): TrustState['roles'][number] {
+function dumpRole({ role, threshold, members }: Role): TrustState['roles'][number] {
   return {
     role: roleNames.get(role) ?? `role ${role}`,
     threshold,
@@ -90,7 +90,7 @@ function roleIn({ role, threshold, members }: Role): TrustState['roles'][number]
   }
 }
 
-function heightsIn({ believed, height }: DumpInput): TrustDump['heights'] {
+function dumpHeights({ believed, height }: DumpInput): TrustDump['heights'] {
   const channels = new Set<string>()
   for (const { any } of believed.held.values()) {
     if (any.tag === 'release') channels.add(any.known.body.channel)
@@ -101,15 +101,15 @@ function heightsIn({ believed, height }: DumpInput): TrustDump['heights'] {
   })
 }
 
-function waitingIn({ held }: Believed): Pick<TrustDump, 'pending' | 'kept'> {
+function dumpWaiting({ held }: Believed): Pick<TrustDump, 'pending' | 'kept'> {
   const pending: (Waiting & { readonly have: number; readonly need: number })[] = []
   const kept: Waiting[] = []
   for (const { any, standing } of held.values()) {
     if (standing.tag !== 'pending' && standing.tag !== 'kept') continue
     const { code, message: reason } = standing
-    const one = { id: toName(any.known.id), type: typeOf(any), code, reason }
-    if (standing.tag === 'kept') kept.push(one)
-    else pending.push({ ...one, have: standing.have, need: standing.need })
+    const entry = { id: toName(any.known.id), type: typeOf(any), code, reason }
+    if (standing.tag === 'kept') kept.push(entry)
+    else pending.push({ ...entry, have: standing.have, need: standing.need })
   }
   return { pending, kept }
 }
@@ -118,12 +118,12 @@ function typeOf(any: AnyKnown): string {
   return any.tag === 'other' ? `type ${any.known.body.type}` : any.tag
 }
 
-function feedsIn({ believed, feeds }: DumpInput): readonly FeedState[] {
+function dumpFeeds({ believed, feeds }: DumpInput): readonly FeedState[] {
   return (believed.trust?.body.feeds ?? []).map((key) => {
-    const look = feeds?.find((one) => equal(one.key, key))
+    const feed = feeds?.find((entry) => equal(entry.key, key))
     const name = toName(key)
-    if (look === undefined) return { key: name, state: 'unknown', length: 0, peers: 0 }
-    const state = look.isDead === true && look.state === 'reading' ? 'dead' : look.state
-    return { key: name, state, length: look.length, peers: look.peers }
+    if (feed === undefined) return { key: name, state: 'unknown', length: 0, peers: 0 }
+    const state = feed.isDead === true && feed.state === 'reading' ? 'dead' : feed.state
+    return { key: name, state, length: feed.length, peers: feed.peers }
   })
 }

@@ -1,9 +1,10 @@
+/** The data a trust dump is built from, supplied by the daemon or read from a home. */
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Pool } from '../../../crowd/pool.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import type { TrustDump } from './types.ts'
 
-/** A feed as the store of a daemon sees it. */
+/** A feed's state in the daemon's store. */
 export interface FeedLook {
   readonly key: Bytes
   readonly state: 'reading' | 'forked' | 'junk'
@@ -15,10 +16,10 @@ export interface FeedLook {
 export interface DumpInput {
   readonly source: TrustDump['source']
   readonly believed: Believed
-  /** Highest number a channel ever showed here. */
+  /** The highest release number this node has seen on a channel. */
   readonly height: (channel: string) => { readonly epoch: number; readonly seq: number } | null
   readonly pool: Pick<Pool, 'brakes' | 'attestations' | 'freshness' | 'claim'>
-  /** Null: there is no daemon that could say. */
+  /** Null if no daemon is running. */
   readonly feeds: readonly FeedLook[] | null
   readonly nowMs: number
 }

@@ -1,3 +1,4 @@
+/** The release, control and floor sections of the trust dump. */
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import type { KnownControl, KnownRelease } from '../../../trust/belief/known.ts'
@@ -13,17 +14,17 @@ import {
 } from '../../../trust/views/permission.ts'
 import type { ControlState, ReleaseState, TrustDump } from './types.ts'
 
-/** Admitted releases by channel, newest first, with all that stands against each. */
+/** Lists admitted releases by channel, newest first, with anything that blocks them. */
 export function channelsIn(believed: Believed): TrustDump['channels'] {
   const byChannel = new Map<string, ReleaseState[]>()
   for (const known of believed.releases) {
     const { channel } = known.body
-    byChannel.set(channel, [...(byChannel.get(channel) ?? []), releaseIn(believed, known)])
+    byChannel.set(channel, [...(byChannel.get(channel) ?? []), dumpRelease(believed, known)])
   }
   return [...byChannel].map(([channel, releases]) => ({ channel, releases }))
 }
 
-function releaseIn(believed: Believed, known: KnownRelease): ReleaseState {
+function dumpRelease(believed: Believed, known: KnownRelease): ReleaseState {
   const { id, body } = known
   const { label, kind, epoch, seq, head, artifacts } = body
   const { paused, aborted, floor } = refusals(believed, id)
@@ -47,13 +48,13 @@ function releaseIn(believed: Believed, known: KnownRelease): ReleaseState {
   }
 }
 
-/** Every control that is believed, live ones and those that were lifted. */
+/** Lists all admitted controls, including lifted ones. */
 export function controlsIn(believed: Believed): readonly ControlState[] {
   const live = liveIds(believed)
-  return believed.controls.map((control) => controlIn(believed, control, live))
+  return believed.controls.map((control) => dumpControl(believed, control, live))
 }
 
-function controlIn(
+function dumpControl(
   believed: Believed,
   { id, body }: KnownControl,
   live: readonly Bytes[]
@@ -74,15 +75,15 @@ function controlIn(
   }
 }
 
-/** Floors that some release held here lies below. */
+/** Lists the floors that exclude at least one known release. */
 export function floorsIn(believed: Believed): TrustDump['floors'] {
-  const found = new Map<string, TrustDump['floors'][number]>()
+  const floors = new Map<string, TrustDump['floors'][number]>()
   for (const { any } of believed.held.values()) {
     if (any.tag !== 'release') continue
     const { floor } = refusals(believed, any.known.id)
     if (floor === null) continue
     const { by, release } = floor
-    found.set(toHex(by), { by: toName(by), release: toName(release) })
+    floors.set(toHex(by), { by: toName(by), release: toName(release) })
   }
-  return [...found.values()]
+  return [...floors.values()]
 }

@@ -1,29 +1,28 @@
 /**
- * What a node believes, as `ota-node trust` prints it and `GET /trust` of the control socket
- * answers: plain JSON, ids and keys as whole z32 names, times as unix milliseconds. Fields are only
- * ever added; `schema` rises when one changes its meaning.
+ * The JSON output of `ota-node trust` and `GET /trust`. Ids and keys are full z-base-32; times are
+ * Unix milliseconds. Fields are never removed, and `schema` increases if one changes meaning.
  */
 export interface TrustDump {
   readonly schema: 1
-  /** Who was asked: the daemon, or the plain files of its home, without one. */
+  /** `files`: read from the home because no daemon was running. */
   readonly source: 'daemon' | 'files'
   readonly network: { readonly id: string; readonly name: string | null }
-  /** `network@version:trustId` of the current trust; the bare id before one is here. */
+  /** `network@version:trustId` of the current trust, or the network id if there is none yet. */
   readonly join: string
-  /** From the join string this node was told; it never goes below. */
+  /** From the configured join string. The node never uses an older trust. */
   readonly checkpoint: TrustRef | null
-  /** The trust this node stood on last, also before a restart; it never falls. */
+  /** The last trust this node adopted. Survives restarts and never decreases. */
   readonly adopted: TrustRef | null
   readonly trust: TrustState | null
-  /** The own branch, ascending. */
+  /** The trust chain this node follows, oldest first. */
   readonly chain: readonly (TrustRef & Span)[]
-  /** Not empty: two valid trusts stand against each other, and nothing is installed. */
+  /** Conflicting valid trusts. Installs are blocked while there are any. */
   readonly fork: readonly TrustRef[]
-  /** Authority digest: two nodes with the same one believe the same. */
+  /** The authority digest. Nodes with equal digests have the same trust state. */
   readonly digest: string
-  /** Newest date that a current quorum signed; the clock is never below it. */
+  /** The latest date signed by a current quorum; a lower bound for the clock. */
   readonly signedDateMs: number
-  /** Highest number each channel ever showed here; it never falls. */
+  /** The highest release number seen on each channel. Never decreases. */
   readonly heights: readonly {
     readonly channel: string
     readonly epoch: number
@@ -35,7 +34,7 @@ export interface TrustDump {
     readonly releases: readonly ReleaseState[]
   }[]
   readonly controls: readonly ControlState[]
-  /** Floors in force: nobody goes below `release`. */
+  /** Active floors: no node may run a release older than `release`. */
   readonly floors: readonly { readonly by: string; readonly release: string }[]
   readonly eras: readonly EraState[]
   readonly revokes: readonly {
@@ -44,13 +43,13 @@ export interface TrustDump {
     /** Empty: the whole invite. */
     readonly slots: readonly number[]
   }[]
-  /** Short of signatures, draw values or trusts. */
+  /** Statements that still lack signatures, draw values or trusts. */
   readonly pending: readonly (Waiting & Count)[]
-  /** With their quorum, kept and spread, not acted on: proofs, or for a newer node. */
+  /** Statements with a quorum that are relayed but not applied: proofs, or newer formats. */
   readonly kept: readonly Waiting[]
   readonly feeds: readonly FeedState[]
   readonly freshness: FreshnessState
-  /** What beacons name and this node never had. */
+  /** A state announced by beacons that this node has never seen. */
   readonly claim: ClaimState | null
   readonly brakes: readonly BrakeState[]
   readonly attestations: readonly AttestationState[]
@@ -86,7 +85,7 @@ export interface TrustState extends TrustRef, Span {
       readonly label: string
       readonly key: string
       readonly organisation: string | null
-      /** Anchor of one-time values, of a drawer. */
+      /** A drawer's commitment to its one-time values. */
       readonly draw: { readonly root: string; readonly first: number } | null
     }[]
   }[]
@@ -98,7 +97,7 @@ export interface ReleaseState extends Count {
   readonly kind: string
   readonly epoch: number
   readonly seq: number
-  /** Labels that count under the current trust. */
+  /** Labels of the signers that count under the current trust. */
   readonly signers: readonly string[]
   readonly trustVersion: number
   readonly resume: number
@@ -106,9 +105,9 @@ export interface ReleaseState extends Count {
   readonly widenedTo: number | null
   readonly paused: readonly string[]
   readonly aborted: readonly string[]
-  /** The floor it lies below, or null. */
+  /** The floor that excludes this release, or null. */
   readonly below: string | null
-  /** Others with its number: nobody starts any of them. */
+  /** Other releases with the same number. None of them may start. */
   readonly equals: readonly string[]
   readonly artifacts: readonly {
     readonly component: string
@@ -128,9 +127,9 @@ export interface ControlState {
   readonly trustVersion: number
   readonly issuedMs: number
   readonly reason: string
-  /** Lifted by a resume; it stays lifted. */
+  /** Permanently lifted by a resume. */
   readonly lifted: boolean
-  /** Part of the authority digest: it still says something. */
+  /** Still in effect, and so part of the authority digest. */
   readonly live: boolean
   readonly lifts: readonly string[]
 }
@@ -154,14 +153,14 @@ export interface Waiting {
 
 export interface FeedState {
   readonly key: string
-  /** `unknown`: no daemon was asked. `dead`: nothing was had from it for days. */
+  /** `unknown`: no daemon is running. `dead`: unavailable for days. */
   readonly state: 'unknown' | 'reading' | 'dead' | 'forked' | 'junk'
   readonly length: number
   readonly peers: number
 }
 
 export interface FreshnessState {
-  /** `none`: the trust lists no beacon, and freshness is its expiry alone. */
+  /** `none`: the trust lists no beacon, so only its expiry applies. */
   readonly state: 'none' | 'fresh' | 'stale' | 'frozen'
   readonly ageMs: number | null
 }
@@ -183,7 +182,7 @@ export interface BrakeState {
   readonly untilMs: number
   readonly reason: string
   readonly note: string
-  /** Enough keys brake this release for it to stand still. */
+  /** Whether enough keys have braked the release to stop its rollout. */
   readonly acts: boolean
 }
 

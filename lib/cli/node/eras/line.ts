@@ -3,43 +3,43 @@ import { amount, escapeText } from '../../frame/text.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 
-/** One era for who reads `status`: where it stands, what runs here, and the fleet. */
+/** Formats an era for `status`: its phase, and local and fleet support. */
 export function eraLine(view: EraView, nowMs: number): string {
   const { name, phase, supported, sharePpm, voices } = view
-  const stand = standText(view, nowMs)
+  const phaseText = formatPhase(view, nowMs)
   if (phase === 'active') {
-    const next = 'the next release may leave out what was before it'
-    return `${escapeText(name)} ${stand}; ${supported === false ? notSupported : next}`
+    const next = 'the next release may drop the old behaviour'
+    return `${escapeText(name)} ${phaseText}; ${supported === false ? notSupported : next}`
   }
-  if (quiet.has(phase)) return `${escapeText(name)} ${stand}`
-  const here = supported === null ? 'nothing runs here' : supported ? 'supported' : notSupported
+  if (inactivePhases.has(phase)) return `${escapeText(name)} ${phaseText}`
+  const localSupport = supported === null ? 'no release is running' : supported ? 'supported' : notSupported
   const fleet = `${formatShare(sharePpm)} of ${amount(voices, 'node')} support it`
-  return `${escapeText(name)} ${stand}; ${here}; ${fleet}`
+  return `${escapeText(name)} ${phaseText}; ${localSupport}; ${fleet}`
 }
 
-const notSupported = 'NOT supported by the release here: its app stops when it begins'
-const quiet: ReadonlySet<EraView['phase']> = new Set(['cancelled', 'failed', 'void', 'disputed'])
+const notSupported = 'NOT supported by the running release: the app stops when the era begins'
+const inactivePhases: ReadonlySet<EraView['phase']> = new Set(['cancelled', 'failed', 'void', 'disputed'])
 
-function standText({ phase, date, begunMs, waitsForClock }: EraView, nowMs: number): string {
-  if (waitsForClock) return 'has its date, and this clock is too far off to be believed'
+function formatPhase({ phase, date, begunMs, waitsForClock }: EraView, nowMs: number): string {
+  if (waitsForClock) return 'is scheduled, but the local clock is too inaccurate'
   switch (phase) {
     case 'active':
       return `in force since ${formatTime(begunMs ?? nowMs)}`
     case 'void':
-      return 'has a date that comes too soon: nobody follows it'
+      return 'is ignored: its date gives too little notice'
     case 'disputed':
-      return 'has two words with one number: neither counts'
+      return 'has two statements with the same number: both are ignored'
     case 'lapsed':
-      return 'has lost its signers, or a newer word of it: it does not begin'
+      return 'will not begin: it lost its signers, or a newer statement about it'
     case 'postponed':
-      return 'had too few nodes at its date: it waits for another'
+      return 'had too few nodes at its date: postponed'
     case 'failed':
-      return 'had too few nodes at its date: it is given up'
+      return 'had too few nodes at its date: abandoned'
     case 'signalling':
-      return `waits for the fleet to confirm ${whenText(date, nowMs)}`
+      return `waits for the fleet to confirm ${formatDate(date, nowMs)}`
     case 'locked-in':
     case 'dated':
-      return `begins ${whenText(date, nowMs)}`
+      return `begins ${formatDate(date, nowMs)}`
     case 'announced':
     case 'cancelled':
     default:
@@ -47,8 +47,8 @@ function standText({ phase, date, begunMs, waitsForClock }: EraView, nowMs: numb
   }
 }
 
-function whenText(date: EraView['date'], nowMs: number): string {
-  if (date === null) return 'at no date yet'
+function formatDate(date: EraView['date'], nowMs: number): string {
+  if (date === null) return 'at a date not yet set'
   if (date.source === 'counter') return `at ${escapeText(date.counter)} ${date.at}`
   return `${formatTime(date.atMs)}, in ${formatDuration(Math.max(0, date.atMs - nowMs))}`
 }

@@ -1,3 +1,4 @@
+/** Connects the node's era logic to installed releases and the running app. */
 import { join } from 'node:path'
 import { fromText } from '../../../base/bytes.ts'
 import { isOtaError } from '../../../base/errors.ts'
@@ -8,8 +9,8 @@ import type { EraPorts } from '../../../node/eras/ports.ts'
 import { parkedAtStart } from '../../../node/eras/start.ts'
 import type { Ground } from '../ground.ts'
 
-/** Words of the list as verbs of the control stream. */
-const verbs: Readonly<Record<string, string>> = {
+/** Maps the states in the `eras` file to control stream messages. */
+const messageNames: Readonly<Record<string, string>> = {
   announced: 'era',
   dated: 'era-date',
   active: 'era-active',
@@ -17,35 +18,34 @@ const verbs: Readonly<Record<string, string>> = {
 }
 
 /**
- * How this machine knows and tells of eras: `ota.json` of a tree says what a release supports, the
- * control stream carries counters and news, and `eras` in the home is the whole list for who has
- * just started, or reads no stream.
+ * A release lists its supported eras in `ota.json`. Counters and changes travel on the control
+ * stream. The home's `eras` file has the full list, for apps that just started or use no stream.
  */
-export function eraPorts(disk: Disk, machine: Machine): EraPorts {
-  const { home } = machine
+export function eraPorts(disk: Disk, deployer: Machine): EraPorts {
+  const { home } = deployer
   const path = join(home.path, 'eras')
   return {
-    supportedBy: async (release) => await erasIn(disk, home.tree(release)),
+    supportedBy: async (release) => await readSupportedEras(disk, home.tree(release)),
     counters: async () => {
-      const { slots, routed } = await machine.view()
+      const { slots, routed } = await deployer.view()
       const [first, second] = routed === 'b' ? [slots.a, slots.b] : [slots.b, slots.a]
       return { ...first?.word?.counters, ...second?.word?.counters }
     },
-    tell: async (list, news) => {
+    tell: async (list, changes) => {
       await disk.writeDurable(`${path}.new`, fromText(list.map((line) => `${line}\n`).join('')))
-      // The app may be another user; a list of names is no secret.
+      // The app may run as another user, and era names are not secret.
       await disk.chmod(`${path}.new`, 0o644)
       await disk.rename(`${path}.new`, path)
-      for (const line of news) {
-        const [word = '', ...rest] = line.split(' ')
-        await machine.tellApps(`OTA=${verbs[word] ?? 'era'}:${rest.join(' ')}`)
+      for (const line of changes) {
+        const [state = '', ...rest] = line.split(' ')
+        await deployer.tellApps(`OTA=${messageNames[state] ?? 'era'}:${rest.join(' ')}`)
       }
     }
   }
 }
 
-/** What the release in this folder supports; null: there is nothing to read. */
-async function erasIn(disk: Disk, tree: string): Promise<readonly string[] | null> {
+/** Returns the eras a release supports, or null if its `ota.json` is unreadable. */
+async function readSupportedEras(disk: Disk, tree: string): Promise<readonly string[] | null> {
   try {
     return (await readOtaJson(disk, tree)).eras
   } catch (error) {
@@ -54,14 +54,14 @@ async function erasIn(disk: Disk, tree: string): Promise<readonly string[] | nul
   }
 }
 
-/** Says before anything runs what an era forbids here. */
+/** Creates the startup check that keeps a release from running in an era it does not support. */
 export function parkedBy({
   authority,
   clock,
   disk,
   home
 }: Ground): NonNullable<MachineOptions['parked']> {
-  const supportedBy = async (name: string) => await erasIn(disk, join(home, 'versions', name))
+  const supportedBy = async (name: string) => await readSupportedEras(disk, join(home, 'versions', name))
   return async (notes, releases) => {
     const { believed } = authority
     return await parkedAtStart(notes, releases, { believed, nowMs: clock.wallMs(), supportedBy })

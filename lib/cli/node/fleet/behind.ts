@@ -2,17 +2,17 @@ import { releaseOf } from '../../../trust/belief/settle.ts'
 import { toName } from '../../../trust/names.ts'
 import type { Around } from '../around.ts'
 
-/** A newer release that the fleet has completed, as peers say and its signed statement tells. */
+/** A newer release that, according to peers, the fleet has finished rolling out. */
 export interface BehindView {
   readonly release: string
   readonly label: string
   /** When it was signed, unix ms. */
   readonly sinceMs: number
-  /** Peers that say so. */
+  /** Number of peers that report it. */
   readonly by: number
 }
 
-/** What peers call newer than what runs here; null without its statement: claims prove nothing. */
+/** Returns null unless the signed release is known: a peer's claim alone proves nothing. */
 export function behindOf({
   wire,
   authority

@@ -1,3 +1,4 @@
+/** Builds the census summary for `ota-node versions`. */
 import { toHex } from '../../../base/bytes.ts'
 import type { Fleet, Part, Share } from '../../../crowd/sets/fleet.ts'
 import { censusPlatforms } from '../../../rollout/say/census.ts'
@@ -5,19 +6,18 @@ import type { Believed } from '../../../trust/belief/believed.ts'
 import { toName } from '../../../trust/names.ts'
 import type { Around } from '../around.ts'
 
-/** A share with a name people know; shares and their 95 % half widths in ppm. */
+/** A labelled share of the fleet. Shares and their 95 % margins of error are in ppm. */
 export interface NamedPart {
   readonly name: string
-  /** Whole z32 id, of a release that is still believed. */
+  /** The full z-base-32 id, if this is an admitted release. */
   readonly release?: string
   readonly byCount: Share
   readonly byWeight: Share
 }
 
-type Named = 'versions' | 'platforms' | 'protocols' | 'waits' | 'eras'
+type LabelledKey = 'versions' | 'platforms' | 'protocols' | 'waits' | 'eras'
 
-/** `ota-node versions` as a value. */
-export interface FleetView extends Omit<Fleet, Named> {
+export interface FleetView extends Omit<Fleet, LabelledKey> {
   readonly versions: readonly NamedPart[]
   readonly platforms: readonly NamedPart[]
   readonly protocols: readonly NamedPart[]
@@ -25,17 +25,17 @@ export interface FleetView extends Omit<Fleet, Named> {
   readonly eras: readonly NamedPart[]
 }
 
-/** What keeps nodes from taking releases, in the order of the flags of a census. */
+/** Reasons why a node is not upgrading, by census flag bit. */
 const waitNames: Readonly<Record<number, string>> = {
   0: 'held',
   1: 'pinned',
-  2: 'something in quarantine',
+  2: 'has a quarantined release',
   3: 'cannot build',
-  4: 'asks its operator',
+  4: 'needs operator approval',
   8: 'state too old for the release'
 }
 
-/** The fleet as the censuses that this node holds tell, with the names of this moment. */
+/** Summarises the census records this node holds. */
 export function fleetView({
   pool,
   authority,
@@ -44,12 +44,12 @@ export function fleetView({
   return named(pool.fleet(clock.wallMs()), authority.believed)
 }
 
-/** Gives releases, platforms and eras their names. */
+/** Replaces the census codes of releases, platforms and eras with readable names. */
 export function named(fleet: Fleet, believed: Believed): FleetView {
   const eras = new Map(believed.eras.map(({ body }) => [`${body.bit}`, body.name]))
   return {
     ...fleet,
-    versions: fleet.versions.map((part) => ({ ...part, ...releaseNamed(part, believed) })),
+    versions: fleet.versions.map((part) => ({ ...part, ...labelRelease(part, believed) })),
     platforms: fleet.platforms.map((part) => ({
       ...part,
       name: censusPlatforms[Number(part.name) - 1] ?? 'other'
@@ -63,7 +63,7 @@ export function named(fleet: Fleet, believed: Believed): FleetView {
   }
 }
 
-function releaseNamed({ name }: Part, believed: Believed): Pick<NamedPart, 'name' | 'release'> {
+function labelRelease({ name }: Part, believed: Believed): Pick<NamedPart, 'name' | 'release'> {
   if (/^0*$/.test(name)) return { name: 'nothing installed' }
   const known = believed.releases.find(({ id }) => toHex(id).startsWith(name))
   if (known === undefined) return { name: `not admitted here (${name})` }

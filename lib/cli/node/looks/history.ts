@@ -1,3 +1,4 @@
+/** Turns journal lines into the entries of `ota-node history`. */
 import { unreachable } from '../../../base/assert.ts'
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
@@ -7,60 +8,59 @@ import type { JournalLine } from '../../../records/journal-line.ts'
 import { decodeJournal } from '../../../records/journal.ts'
 import { reasonText } from '../words/reasons.ts'
 
-/** One thing a node did, in words. */
 export interface Deed {
   readonly atMs: number
-  /** Whole z32 name, where it was about a release. */
+  /** The full z-base-32 id, if the entry concerns a release. */
   readonly release: string | null
   readonly what: string
   readonly text: string
 }
 
-/** What an edge means to whoever runs the machine. */
-const edges: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], string>> = {
-  recovered: 'the daemon started anew: the release waits again',
-  admitted: 'admitted, its bytes are fetched',
-  fetched: 'all bytes are here',
-  verified: 'every byte is what was signed',
-  unpacked: 'its files are in place',
-  waiting: 'ready, waits for its turn',
-  go: 'its turn has come',
+/** Descriptions of the upgrade state machine's transitions. */
+const edgeDescriptions: Readonly<Record<(typeof EDGES)[keyof typeof EDGES], string>> = {
+  recovered: 'daemon restarted, waiting again',
+  admitted: 'admitted, downloading',
+  fetched: 'downloaded',
+  verified: 'verified',
+  unpacked: 'unpacked',
+  waiting: 'ready, waiting for its turn',
+  go: 'upgrade started',
   snapshot: 'rehearsal: snapshot step',
   migrated: 'rehearsal: migration step',
   shadow: 'rehearsal: shadow step',
-  checked: 'the rehearsal is over',
-  shadowed: 'was tried in a shadow only, waits for its turn',
-  cutover: 'the hand-over begins',
+  checked: 'rehearsal finished',
+  shadowed: 'shadow-only run finished, waiting for its turn',
+  cutover: 'hand-over started',
   flip: 'takes over',
-  trial: 'is in charge, on trial',
-  'warm-over': 'serves alone, the old version ends',
+  trial: 'active, on trial',
+  'warm-over': 'serving alone, stopping the previous version',
   committed: 'passed its trial',
   idle: 'stays',
-  'local-failure': 'could not be had',
-  'hash-differs': 'other bytes than signed: they are fetched again',
+  'local-failure': 'could not be downloaded or prepared',
+  'hash-differs': 'hash mismatch, downloading again',
   'tree-rule': 'refused',
   superseded: 'dropped',
   halted: 'dropped',
-  withheld: 'withheld, waits again',
-  blocked: 'waits: what must be looked at before cannot be looked at now',
+  withheld: 'withheld, waiting again',
+  blocked: 'blocked: a required check cannot run',
   'failed-check': 'failed its rehearsal',
-  'rehearsal-loop': 'given up',
-  'not-cut-over': 'did not take over, the old version goes on',
-  'take-back': 'failed, the old version comes back',
-  undo: 'is undone',
-  'taken-back': 'the old version serves again',
-  stuck: 'the old version does not serve either: look at it',
-  unstuck: 'goes on',
-  resumed: 'is no longer undone',
+  'rehearsal-loop': 'abandoned',
+  'not-cut-over': 'did not take over; the previous version keeps running',
+  'take-back': 'failed, rolling back',
+  undo: 'being reverted',
+  'taken-back': 'rolled back to the previous version',
+  stuck: 'the previous version also failed: operator action required',
+  unstuck: 'no longer stuck',
+  resumed: 'revert cancelled',
   noted: 'noted'
 }
 
-/** An edge of the upgrade machine in words; null: this version knows none of that number. */
+/** Describes a transition. Returns null for a number that this version does not know. */
 export function edgeText(edge: number): string | null {
-  return Object.hasOwn(EDGES, edge) ? edges[EDGES[edge as keyof typeof EDGES]] : null
+  return Object.hasOwn(EDGES, edge) ? edgeDescriptions[EDGES[edge as keyof typeof EDGES]] : null
 }
 
-/** A journal as people read it: notes of other rooms are left out, they are no deeds. */
+/** Decodes a journal into history entries. Notes hold internal state and are skipped. */
 export function historyOf(
   bytes: Bytes,
   reports: readonly ShadowReport[]
@@ -69,7 +69,7 @@ export function historyOf(
   readonly fault: Code | null
 } {
   const { lines, fault } = decodeJournal(bytes)
-  return { rows: lines.flatMap((line) => deedOf(line, reports) ?? []), fault }
+  return { rows: lines.flatMap((line) => toEntry(line, reports) ?? []), fault }
 }
 
 /** The journal has one value for skipped and inconclusive; the report tells them apart. */
@@ -78,12 +78,12 @@ function shadowText(
   reports: readonly ShadowReport[]
 ): string {
   if (verdicts === null) return ''
-  const report = reports.find((one) => one.op === op)
+  const report = reports.find((candidate) => candidate.op === op)
   if (verdicts.shadow === 'unavailable' && !report) return ': shadow skipped or inconclusive'
   return `: shadow ${shadowOutcome(verdicts.shadow, report?.inconclusive ?? false)}`
 }
 
-function deedOf(line: JournalLine, reports: readonly ShadowReport[]): Deed | null {
+function toEntry(line: JournalLine, reports: readonly ShadowReport[]): Deed | null {
   const { ts: atMs } = line
   switch (line.tag) {
     case 'edge': {
@@ -98,7 +98,7 @@ function deedOf(line: JournalLine, reports: readonly ShadowReport[]): Deed | nul
         atMs,
         release: line.release,
         what: 'start',
-        text: line.boots === 1 ? 'is started' : `is started again, ${line.boots} starts by now`
+        text: line.boots === 1 ? 'started' : `restarted, ${line.boots} starts so far`
       }
     case 'quarantine': {
       const { release, why, code, active } = line
@@ -117,13 +117,13 @@ function deedOf(line: JournalLine, reports: readonly ShadowReport[]): Deed | nul
       return { atMs, release: null, what: 'hold', text }
     }
     case 'gc':
-      return { atMs, release: line.release, what: 'gc', text: 'the version before is let go' }
+      return { atMs, release: line.release, what: 'gc', text: 'previous version removed' }
     case 'base':
       return {
         atMs,
         release: line.pointer?.release ?? null,
         what: 'base',
-        text: 'the journal begins here, with what was so far'
+        text: 'start of the journal; earlier entries were compacted'
       }
     case 'note':
       return null

@@ -1,17 +1,17 @@
 import type { Command } from '../../frame/program.ts'
 
-/** Commands that look and change nothing. */
+/** Help and flags of the read-only commands. */
 export const looks: readonly Command[] = [
   {
     name: 'quarantine ls',
     usage: `Usage: ota-node quarantine ls [--home DIR] [--json]
 
-Releases that are kept from starting here, and why: host (this machine: disk, rights, port,
-neighbour; tried again, never a vote), own (it failed here), fleet (halted or aborted; ends with a
-resume of the signers).
+Lists quarantined releases and the cause: host (a local problem with disk, permissions, ports or
+other processes; retried, and never counted against the release), own (the release failed here),
+or fleet (halted or aborted until the signers resume it).
 
 Example:
-    $ ota-node quarantine ls
+  $ ota-node quarantine ls
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },
@@ -21,11 +21,11 @@ Example:
     name: 'history',
     usage: `Usage: ota-node history [--home DIR] [--json]
 
-What this node did, from its journal, oldest first; also while no daemon runs. The journal is made
-short from time to time, and begins there.
+Prints this node's upgrade history, oldest first, back to the last compaction of its journal.
+Works without a running daemon.
 
 Example:
-    $ ota-node history
+  $ ota-node history
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },
@@ -52,12 +52,12 @@ Example:
     name: 'versions',
     usage: `Usage: ota-node versions [--home DIR] [--json]
 
-What the fleet runs, as its nodes say once an hour: its size, and the share of each release,
-platform and supported era, by count and by the weight of the invites. Fleets of up to 1,000 nodes
-are counted; above it is a sample, and ± holds 95 times in 100. Shares of --json are in millionths.
+Prints the hourly fleet census: the number of nodes and the share of each release, platform and
+supported era, by count and by invite weight. Fleets above 1,000 nodes are sampled, and ± gives
+the 95 % margin of error. With --json, shares are in parts per million.
 
 Example:
-    $ ota-node versions
+  $ ota-node versions
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },
@@ -67,10 +67,10 @@ Example:
     name: 'metrics',
     usage: `Usage: ota-node metrics [--home DIR]
 
-The state of this node as Prometheus text, for a file that a collector reads.
+Prints this node's state in Prometheus text format, for a textfile collector.
 
 Example:
-    $ ota-node metrics
+  $ ota-node metrics
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },

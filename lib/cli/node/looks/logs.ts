@@ -12,7 +12,7 @@ const defaultLines = 100
 /** An unfinished line is printed once it is this long. */
 const pendingMax = 65_536
 
-/** `ota-node logs`. */
+/** `ota-node logs`: prints, and optionally follows, the app's output. */
 export async function logs(context: Context): Promise<Outcome> {
   const { flags, out, terminal } = context
   const count = flags.count('lines', 0, 100_000_000) ?? defaultLines

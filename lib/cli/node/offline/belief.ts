@@ -9,37 +9,36 @@ import { parseJoin, type Join } from '../../../trust/join.ts'
 import { readOnly } from './read-only.ts'
 
 /**
- * What a home believes, read from its plain files and nothing else; null for a folder that holds no
- * statements. Nothing is written. Throws as `Authority.open` does for files of another network or a
- * damaged first trust.
+ * Reads a home's trust state from its files without writing. Returns null if it has no statements.
+ * Like `Authority.open`, throws for another network's files or a damaged first trust.
  */
 export async function readBelief(
   disk: Disk,
   home: string,
-  told: Join | null = null
+  expected: Join | null = null
 ): Promise<Authority | null> {
   const network = await networkOf(disk, home)
   if (network === null) return null
-  if (told !== null && !equal(told.network, network)) {
+  if (expected !== null && !equal(expected.network, network)) {
     throw new OtaError('WRONG_NETWORK', `"${home}" holds statements of another network`, {
-      hint: 'give the --home of this network, or leave --network away'
+      hint: 'pass the --home of this network, or omit --network'
     })
   }
   return await Authority.open(readOnly(disk), noop, {
     folder: home,
-    join: told ?? { network, checkpoint: null },
+    join: expected ?? { network, checkpoint: null },
     nowMs: () => 0
   })
 }
 
-/** The network whose statements a home holds; null for one that holds none. */
+/** Returns the id of the network a home belongs to, or null if it has no statements. */
 export async function networkOf(disk: Disk, home: string): Promise<Bytes | null> {
-  const join = (await seenJoin(disk, home)) ?? (await foundedJoin(disk, home))
+  const join = (await joinFromSeenFile(disk, home)) ?? (await joinFromFirstTrust(disk, home))
   return join?.network ?? null
 }
 
-/** The network by the file that never falls; its trust is read from there by the room itself. */
-async function seenJoin(disk: Disk, home: string): Promise<Join | null> {
+/** Reads the network id from the `seen` file. `Authority` reads the checkpoint there itself. */
+async function joinFromSeenFile(disk: Disk, home: string): Promise<Join | null> {
   const bytes = await disk.read(`${home}/seen`)
   if (bytes === null) return null
   try {
@@ -51,8 +50,8 @@ async function seenJoin(disk: Disk, home: string): Promise<Join | null> {
   }
 }
 
-/** The network by its first trust, for a home whose other file is gone. */
-async function foundedJoin(disk: Disk, home: string): Promise<Join | null> {
+/** Derives the network id from the first trust, in case `seen` is missing. */
+async function joinFromFirstTrust(disk: Disk, home: string): Promise<Join | null> {
   for (const name of await disk.list(`${home}/trusted`)) {
     const bytes = await disk.read(`${home}/trusted/${name}`)
     if (bytes === null) continue

@@ -1,24 +1,23 @@
 import type { Command } from '../../frame/program.ts'
 
-/** Commands that do without network, and without daemon; what they need is loaded late. */
+/** Help and flags of `verify` and `trust`, which need neither network nor daemon. */
 export const offline: readonly Command[] = [
   {
     name: 'verify',
     usage: `Usage: ota-node verify FILE|DIR [--network JOIN] [--home DIR] [--json]
 
-Judges statements offline, and writes nothing: a statement, a request or answer (.req, .sig), a
-card, an invite, a bundle, a mirror, a dump of feed blocks (one line each), or a folder of them
-such as trusted/. Of a bundle and of a mirror every core is hashed too, and it is said which
-releases they hold; nothing is taken from them: that is import. The
-papers are judged by each other in trust order, whatever their names; by --network JOIN, which
-says whose first trust counts; by --home DIR, by what that home believes. Ends with the code of
-the first paper that does not hold.
+Verifies signed records offline, without writing or importing anything. Accepts a statement, a
+request or answer (.req, .sig), a card, an invite, a bundle, a mirror, a dump of feed blocks (one
+per line), or a folder of these such as trusted/. For a bundle or mirror it also hashes every core
+and lists the included releases. Records are checked against each other in trust order, against
+the network given by --network, and against the trust state of --home. Exits with the code of the
+first invalid record.
 
-A DIR with ota.json at its top is a version folder: all its files are hashed, and its tree is
-looked for among the releases that the home knows.
+A DIR that contains ota.json is treated as an installed version: its files are hashed and compared
+with the releases known to the home.
 
 Example:
-    $ ota-node verify r8.req --home /var/lib/upswell
+  $ ota-node verify r8.req --home /var/lib/upswell
 `,
     flags: { network: { type: 'text' } },
     args: { min: 1, max: 1, what: 'a file or a folder' },
@@ -31,12 +30,12 @@ Example:
     name: 'trust',
     usage: `Usage: ota-node trust [--home DIR] [--json]
 
-What this node believes, as JSON: network, checkpoint, trust with its roles, the chain, releases by
-channel with who signed them, controls, floors, eras, revokes, what is pending, feeds, freshness,
-brakes and attestations. Asks the daemon; without one it reads the plain files of the home.
+Prints this node's trust state as JSON: network, checkpoint, roles, trust chain, releases and their
+signers, controls, floors, eras, revocations, pending statements, feeds, freshness, brakes and
+attestations. Reads the home's files if no daemon is running.
 
 Example:
-    $ ota-node trust --home /var/lib/upswell
+  $ ota-node trust --home /var/lib/upswell
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },

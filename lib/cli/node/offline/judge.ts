@@ -1,3 +1,4 @@
+/** Verifies a set of signed records offline. */
 import { compare, equal, isZero, toHex, type Bytes } from '../../../base/bytes.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { decodeBody } from '../../../records/authority/body.ts'
@@ -20,65 +21,65 @@ import { judgeOther, labelOf } from './judge-other.ts'
 import { idInName, type Paper } from './papers.ts'
 import type { Row } from './row.ts'
 
-/** What was judged, in trust order, and the belief that all of it together makes. */
+/** The results in trust order, and the trust state that the records produce together. */
 export interface Judged {
   readonly rows: readonly Row[]
   readonly believed: Believed | null
 }
 
 /**
- * Judges papers by one belief and by each other, whatever order they come in: answers are put to
- * their requests, trusts come first and by version, and what a later one makes whole is judged
- * again. Reads no clock: a trust that has expired is for the caller to tell.
+ * Verifies records against `initial` and each other, regardless of input order. Answers are merged
+ * into their requests, trusts are applied first by version, and pending statements are retried.
+ * Expiry is not checked; the caller reports it.
  */
-export function judgePapers(papers: readonly Paper[], given: Believed | null): Judged {
-  const read = readAll(papers)
-  const founded = given ?? foundedBy(read)
-  const believed = founded === null ? null : believeAll(read, founded)
-  const rows = read.map((one) => ({ order: orderOf(one), row: rowOf(one, believed) }))
-  const answers = papers.flatMap((paper) =>
-    paper.tag === 'answer' ? [answerRow(paper, read, believed)] : []
+export function judgePapers(records: readonly Paper[], initial: Believed | null): Judged {
+  const parsed = parseStatements(records)
+  const start = initial ?? inferInitialState(parsed)
+  const believed = start === null ? null : admitAll(parsed, start)
+  const rows = parsed.map((item) => ({ order: sortKey(item), row: statementRow(item, believed) }))
+  const answers = records.flatMap((record) =>
+    record.tag === 'answer' ? [answerRow(record, parsed, believed)] : []
   )
-  const others = papers.flatMap((paper) => judgeOther(paper, believed))
-  const statements = rows.toSorted((a, b) => compareOrders(a.order, b.order))
+  const others = records.flatMap((record) => judgeOther(record, believed))
+  const statements = rows.toSorted((a, b) => compareSortKeys(a.order, b.order))
   return { rows: [...statements.map(({ row }) => row), ...answers, ...others], believed }
 }
 
-/** A statement from one or several papers, with the signatures of all of them. */
-interface Read {
+/** A statement with the signatures from all records that contain it. */
+interface ParsedStatement {
   readonly source: string
   readonly bytes: Bytes
   readonly statement: Statement | null
   readonly id: Bytes | null
   readonly body: Body | null
-  /** It lies under a name that is another id. */
+  /** The file is named after a different statement id. */
   readonly misnamed: boolean
 }
 
-function readAll(papers: readonly Paper[]): readonly Read[] {
-  const entries = papers.flatMap((paper) => (paper.tag === 'answer' ? [paper.answer] : []))
-  const found = new Map<string, Read>()
-  const broken: Read[] = []
-  for (const paper of papers) {
-    if (paper.tag !== 'statement') continue
-    const one = readOne(paper.source, paper.bytes)
-    if (one.statement === null || one.id === null) {
-      broken.push(one)
+function parseStatements(records: readonly Paper[]): readonly ParsedStatement[] {
+  const entries = records.flatMap((record) => (record.tag === 'answer' ? [record.answer] : []))
+  const found = new Map<string, ParsedStatement>()
+  const broken: ParsedStatement[] = []
+  for (const record of records) {
+    if (record.tag !== 'statement') continue
+    const item = parseStatement(record.source, record.bytes)
+    if (item.statement === null || item.id === null) {
+      broken.push(item)
       continue
     }
-    const { id, statement } = one
-    const held = found.get(toHex(id))
+    const { id, statement } = item
+    const existing = found.get(toHex(id))
     const answers = entries.filter((answer) => equal(answer.statement, id))
-    const more = [...(held?.statement?.entries ?? []), ...answers.map(({ entry }) => entry)]
-    // Entries of one file are judged as they came; of several, those that verify count together.
-    const all = more.length > 0 ? united(one, statement, more) : one
-    const source = held === undefined ? one.source : `${held.source}, ${one.source}`
-    found.set(toHex(id), { ...all, source, misnamed: one.misnamed || held?.misnamed === true })
+    const extra = [...(existing?.statement?.entries ?? []), ...answers.map(({ entry }) => entry)]
+    // A single file's signatures are checked as they are. Across files, the valid ones are merged.
+    const all = extra.length > 0 ? mergeSignatures(item, statement, extra) : item
+    const source = existing === undefined ? item.source : `${existing.source}, ${item.source}`
+    found.set(toHex(id), { ...all, source, misnamed: item.misnamed || existing?.misnamed === true })
   }
   return [...found.values(), ...broken]
 }
 
-function readOne(source: string, bytes: Bytes): Read {
+function parseStatement(source: string, bytes: Bytes): ParsedStatement {
   const none = { source, bytes, statement: null, id: null, body: null, misnamed: false }
   try {
     const statement = decodeStatement(bytes)
@@ -88,7 +89,7 @@ function readOne(source: string, bytes: Bytes): Read {
       ...none,
       statement,
       id,
-      body: bodyOf(statement),
+      body: tryDecodeBody(statement),
       misnamed: named !== null && !equal(named, id)
     }
   } catch (error) {
@@ -97,22 +98,22 @@ function readOne(source: string, bytes: Bytes): Read {
   }
 }
 
-function united(one: Read, statement: Statement, more: Statement['entries']): Read {
-  const good = [...statement.entries, ...more].filter((entry) => {
+function mergeSignatures(item: ParsedStatement, statement: Statement, extra: Statement['entries']): ParsedStatement {
+  const valid = [...statement.entries, ...extra].filter((entry) => {
     const signature = decodeEntry(entry)
     return signature !== null && verify(statement.canonical, signature.signature, signature.key)
   })
-  const whole = { ...statement, entries: normaliseEntries(good) }
+  const merged = { ...statement, entries: normaliseEntries(valid) }
   try {
-    return { ...one, statement: whole, bytes: encodeStatement(whole) }
+    return { ...item, statement: merged, bytes: encodeStatement(merged) }
   } catch (error) {
-    // More signatures than any statement may have: it is judged by its own.
+    // The merged signatures exceed the limit, so use only this file's.
     if (!isOtaError(error, 'OVER_LIMIT')) throw error
-    return one
+    return item
   }
 }
 
-function bodyOf(statement: Statement): Body | null {
+function tryDecodeBody(statement: Statement): Body | null {
   try {
     return decodeBody(statement)
   } catch (error) {
@@ -121,43 +122,43 @@ function bodyOf(statement: Statement): Body | null {
   }
 }
 
-/** Several first trusts: the one that the others name is the network of this folder. */
-function foundedBy(read: readonly Read[]): Believed | null {
-  const firsts = read.flatMap(({ statement }) =>
+/** Infers the network from a first trust, preferring one that other statements refer to. */
+function inferInitialState(parsed: readonly ParsedStatement[]): Believed | null {
+  const firsts = parsed.flatMap(({ statement }) =>
     statement !== null && statement.type === STATEMENT.trust && isZero(statement.network)
       ? [networkIdOf(statement)]
       : []
   )
   const named = firsts.find((id) =>
-    read.some(({ statement }) => statement !== null && equal(statement.network, id))
+    parsed.some(({ statement }) => statement !== null && equal(statement.network, id))
   )
   const network = named ?? firsts.toSorted(compare)[0]
   return network === undefined ? null : believeNothing(network)
 }
 
-/** Rounds until nothing new is believed: a checkpoint may lie above what leads to it. */
-const roundsMost = 8
+/** Admission takes several passes, because a checkpoint can precede the trusts leading to it. */
+const maxRounds = 8
 
-function believeAll(read: readonly Read[], founded: Believed): Believed {
-  const ordered = read.toSorted((a, b) => compareOrders(orderOf(a), orderOf(b)))
-  let believed = founded
-  for (let round = 0; round < roundsMost; round++) {
+function admitAll(parsed: readonly ParsedStatement[], start: Believed): Believed {
+  const ordered = parsed.toSorted((a, b) => compareSortKeys(sortKey(a), sortKey(b)))
+  let believed = start
+  for (let round = 0; round < maxRounds; round++) {
     const before = believed
     for (const { bytes } of ordered) believed = judgeOffline(bytes, believed).believed ?? believed
-    if (believed === before || standingsOf(believed) === standingsOf(before)) break
+    if (believed === before || statusFingerprint(believed) === statusFingerprint(before)) break
   }
   return believed
 }
 
-function standingsOf({ held }: Believed): string {
+function statusFingerprint({ held }: Believed): string {
   return [...held].map(([hex, { standing }]) => `${hex}${standing.tag}`).join()
 }
 
-type Order = readonly [group: number, a: number, b: number, id: Bytes]
+type SortKey = readonly [group: number, a: number, b: number, id: Bytes]
 
 const none = new Uint8Array()
 
-function orderOf({ body, id }: Read): Order {
+function sortKey({ body, id }: ParsedStatement): SortKey {
   const last = id ?? none
   if (body === null) return [8, 0, 0, last]
   switch (body.tag) {
@@ -177,23 +178,23 @@ function orderOf({ body, id }: Read): Order {
   }
 }
 
-function compareOrders(a: Order, b: Order): number {
+function compareSortKeys(a: SortKey, b: SortKey): number {
   return a[0] - b[0] || a[1] - b[1] || a[2] - b[2] || compare(a[3], b[3])
 }
 
-function rowOf(one: Read, believed: Believed | null): Row {
-  const judged = judgeOffline(one.bytes, believed)
-  const { have, need, signers, id } = judged
-  const base = { source: one.source, what: nameOf(one), id: one.id ?? id, have, need, signers }
-  if (one.misnamed) {
-    const reason = 'the file does not hold the statement it is named for'
+function statementRow(item: ParsedStatement, believed: Believed | null): Row {
+  const result = judgeOffline(item.bytes, believed)
+  const { have, need, signers, id } = result
+  const base = { source: item.source, what: describeStatement(item), id: item.id ?? id, have, need, signers }
+  if (item.misnamed) {
+    const reason = 'the file name does not match the statement id'
     return { ...base, verdict: 'refused', code: 'NOT_CANONICAL', reason, hint: null }
   }
-  const hint = judged.code === 'TRUST_GAP' && believed === null ? noTrust : null
-  return { ...base, verdict: verdictOf(judged), code: judged.code, reason: judged.message, hint }
+  const hint = result.code === 'TRUST_GAP' && believed === null ? noTrustHint : null
+  return { ...base, verdict: verdictOf(result), code: result.code, reason: result.message, hint }
 }
 
-const noTrust = 'give --network JOIN, --home DIR, or a folder that holds the trusts too'
+const noTrustHint = 'pass --network JOIN, --home DIR, or a folder that also contains the trusts'
 
 function verdictOf({ code, id, believed }: Judgement): Row['verdict'] {
   if (code === null) return 'admitted'
@@ -201,7 +202,7 @@ function verdictOf({ code, id, believed }: Judgement): Row['verdict'] {
   return standing === 'pending' || standing === 'kept' ? standing : 'refused'
 }
 
-function nameOf({ body, statement }: Read): string {
+function describeStatement({ body, statement }: ParsedStatement): string {
   switch (body?.tag) {
     case 'trust':
       return `trust ${body.trust.version}`
@@ -222,20 +223,20 @@ function nameOf({ body, statement }: Read): string {
   }
 }
 
-/** One signer's answer: whether it signs what it says it does, and whether that key has a part. */
+/** Checks an answer's signature, and that a known trust lists its key. */
 function answerRow(
   { source, answer }: Extract<Paper, { readonly tag: 'answer' }>,
-  read: readonly Read[],
+  parsed: readonly ParsedStatement[],
   believed: Believed | null
 ): Row {
   const what = `answer to ${toShortName(answer.statement)}`
   const base = { source, what, id: answer.statement, have: 0, need: 1, signers: [], hint: null }
   const canonical =
-    read.find(({ id }) => id !== null && equal(id, answer.statement))?.statement?.canonical ??
+    parsed.find(({ id }) => id !== null && equal(id, answer.statement))?.statement?.canonical ??
     believed?.held.get(toHex(answer.statement))?.any.known.statement.canonical
   if (canonical === undefined) {
-    const hint = 'verify the folder that holds the request beside it'
-    const reason = 'an answer is judged with its request, which is not here'
+    const hint = 'verify a folder that contains both the request and the answer'
+    const reason = 'the request for this answer is missing'
     return { ...base, verdict: 'refused', code: 'WRONG_TYPE', reason, hint }
   }
   const signature = decodeEntry(answer.entry)
@@ -245,7 +246,7 @@ function answerRow(
   }
   const label = labelOf(believed, signature.key)
   if (label === null) {
-    const reason = `it is of key ${toShortName(signature.key)}, which no trust here lists`
+    const reason = `key ${toShortName(signature.key)} is not listed in any known trust`
     return { ...base, verdict: 'refused', code: 'BAD_KEY', reason }
   }
   const reason = 'the signature verifies'

@@ -1,3 +1,4 @@
+/** Reads signed records from files, folders, bundles and mirrors, and detects their types. */
 import { equal, fromHex, fromText, toText, type Bytes } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
 import { isOtaError, OtaError } from '../../../base/errors.ts'
@@ -10,12 +11,12 @@ import { mirrorTag } from '../../../records/mirror.ts'
 import { decodeAnswer, type Answer } from '../../../records/people.ts'
 import { fromLongName, fromName, toName } from '../../../trust/names.ts'
 
-/** One file of a folder of statements, or a dump of feeds: a node keeps at most 8 MiB. */
-const fileBytesMost = 16 * MIB
-/** Files of one folder, and lines of one dump. */
-const papersMost = 20_000
+/** Twice the 8 MiB of statements that a node stores at most. */
+const maxFileBytes = 16 * MIB
+/** Limits the files in a folder and the lines in a dump. */
+const maxRecords = 20_000
 
-/** What lies in a file, by its first bytes; nothing of it is judged yet. */
+/** An unverified record, classified by its first bytes. */
 export type Paper =
   | {
       readonly tag: 'statement' | 'evidence' | 'membership' | 'invite' | 'card'
@@ -31,48 +32,45 @@ export type Paper =
       readonly hint: string
     }
 
-/** Papers, and the cores that lie whole beside them. */
+/** The records, and the complete cores found with them. */
 export interface Read {
   readonly papers: readonly Paper[]
   readonly cores: readonly CoreRef[]
 }
 
-/**
- * Everything in a file, or in the files of a folder and of `trusted` and `pending` below it. Throws
- * `USAGE` where there is nothing to read, `OVER_LIMIT` for more than anybody has to judge.
- */
+/** Reads a file or a folder. Throws `USAGE` if it has no records and `OVER_LIMIT` if too many. */
 export async function readPapers(disk: Disk, path: string): Promise<Read> {
-  const found = await disk.stat(path)
-  if (found === null) throw new OtaError('USAGE', `there is no file or folder ${path}`)
-  const isFolder = found.type === 'folder' && !(await isMirror(disk, path))
-  const files = isFolder ? await filesOf(disk, path) : [path]
-  const papers: Paper[] = []
+  const stat = await disk.stat(path)
+  if (stat === null) throw new OtaError('USAGE', `there is no file or folder ${path}`)
+  const isFolder = stat.type === 'folder' && !(await isMirror(disk, path))
+  const files = isFolder ? await listRecordFiles(disk, path) : [path]
+  const records: Paper[] = []
   const cores: CoreRef[] = []
   for (const file of files) {
     const source = file === path ? file : file.slice(path.length + 1)
-    const read = await readOne(disk, file, source)
-    papers.push(...read.papers)
+    const read = await readPath(disk, file, source)
+    records.push(...read.papers)
     cores.push(...read.cores)
-    if (papers.length > papersMost) {
-      throw new OtaError('OVER_LIMIT', `${path} holds more than ${papersMost} statements`)
+    if (records.length > maxRecords) {
+      throw new OtaError('OVER_LIMIT', `${path} holds more than ${maxRecords} statements`)
     }
   }
-  if (papers.length === 0) {
-    throw new OtaError('USAGE', `there is nothing to judge in ${path}`, {
-      hint: 'name a statement, a request, a folder of them, or a version folder with its ota.json'
+  if (records.length === 0) {
+    throw new OtaError('USAGE', `there is nothing to verify in ${path}`, {
+      hint: 'specify a statement, a request, a folder of them, or a version folder with ota.json'
     })
   }
-  return { papers, cores }
+  return { papers: records, cores }
 }
 
-/** A home keeps its statements in two folders, beside much that is none. */
-async function filesOf(disk: Disk, folder: string): Promise<readonly string[]> {
-  const kept: string[] = []
-  for (const place of ['trusted', 'pending']) {
-    if ((await disk.stat(`${folder}/${place}`))?.type !== 'folder') continue
-    kept.push(...(await plainFiles(disk, `${folder}/${place}`)))
+/** In a home, only `trusted` and `pending` contain statements. */
+async function listRecordFiles(disk: Disk, folder: string): Promise<readonly string[]> {
+  const files: string[] = []
+  for (const location of ['trusted', 'pending']) {
+    if ((await disk.stat(`${folder}/${location}`))?.type !== 'folder') continue
+    files.push(...(await plainFiles(disk, `${folder}/${location}`)))
   }
-  return kept.length > 0 ? kept : await plainFiles(disk, folder)
+  return files.length > 0 ? files : await plainFiles(disk, folder)
 }
 
 async function plainFiles(disk: Disk, folder: string): Promise<readonly string[]> {
@@ -87,88 +85,88 @@ async function plainFiles(disk: Disk, folder: string): Promise<readonly string[]
 
 async function readFile(disk: Disk, path: string, source: string): Promise<readonly Paper[]> {
   const size = (await disk.stat(path))?.size ?? 0
-  if (size > fileBytesMost) {
-    const message = `is larger than ${fileBytesMost} bytes`
-    return [{ tag: 'unreadable', source, code: 'OVER_LIMIT', message, hint: noPaper }]
+  if (size > maxFileBytes) {
+    const message = `is larger than ${maxFileBytes} bytes`
+    return [{ tag: 'unreadable', source, code: 'OVER_LIMIT', message, hint: formatHint }]
   }
   const bytes = (await disk.read(path)) ?? new Uint8Array()
-  const paper = paperOf(bytes, source)
-  if (paper !== null) return [paper]
-  return papersOfText(bytes, source)
+  const record = classify(bytes, source)
+  if (record !== null) return [record]
+  return parseTextRecords(bytes, source)
 }
 
-async function readOne(disk: Disk, path: string, source: string): Promise<Read> {
-  const isCarried = (await isMirror(disk, path)) || (await begins(disk, path, bundleTag))
-  if (isCarried) return await readCarried(disk, path, source)
+async function readPath(disk: Disk, path: string, source: string): Promise<Read> {
+  const isArchive = (await isMirror(disk, path)) || (await hasPrefix(disk, path, bundleTag))
+  if (isArchive) return await readArchive(disk, path, source)
   return { papers: await readFile(disk, path, source), cores: [] }
 }
 
 async function isMirror(disk: Disk, path: string): Promise<boolean> {
-  return await begins(disk, `${path}/index`, mirrorTag)
+  return await hasPrefix(disk, `${path}/index`, mirrorTag)
 }
 
-async function begins(disk: Disk, path: string, tag: Bytes): Promise<boolean> {
-  const found = await disk.stat(path)
-  if (found?.type !== 'file' || found.size < tag.byteLength) return false
+async function hasPrefix(disk: Disk, path: string, tag: Bytes): Promise<boolean> {
+  const stat = await disk.stat(path)
+  if (stat?.type !== 'file' || stat.size < tag.byteLength) return false
   return equal(await disk.readAt(path, 0, tag.byteLength), tag)
 }
 
-/** It is read whole, its cores too: one that is damaged has no paper that counts. */
-async function readCarried(disk: Disk, path: string, source: string): Promise<Read> {
+/** Reads a bundle or mirror, including its cores. Any damage invalidates all its records. */
+async function readArchive(disk: Disk, path: string, source: string): Promise<Read> {
   const { readBundle } = await import('../../../feed/bundle/read.ts')
   const { readMirror } = await import('../../../feed/mirror/read.ts')
   try {
     const isFolder = (await disk.stat(path))?.type === 'folder'
-    const carried = await (isFolder ? readMirror : readBundle)(disk, path, { network: null })
-    const papers = carried.papers.map(({ tag, bytes }, at) => ({
+    const archive = await (isFolder ? readMirror : readBundle)(disk, path, { network: null })
+    const records = archive.papers.map(({ tag, bytes }, index) => ({
       tag,
-      source: `${source}:${at + 1}`,
+      source: `${source}:${index + 1}`,
       bytes
     }))
-    return { papers, cores: carried.cores.map(({ core }) => core) }
+    return { papers: records, cores: archive.cores.map(({ core }) => core) }
   } catch (error) {
     if (!isOtaError(error)) throw error
     const { code, message } = error
-    const hint = error.hint ?? 'have it exported again'
+    const hint = error.hint ?? 'export it again'
     return { papers: [{ tag: 'unreadable', source, code, message, hint }], cores: [] }
   }
 }
 
-/** One line is a paper that people pass on; several are a dump of feeds, a block each. */
-function papersOfText(bytes: Bytes, source: string): readonly Paper[] {
+/** Parses text: either one encoded record, or a feed dump with one block per line. */
+function parseTextRecords(bytes: Bytes, source: string): readonly Paper[] {
   const lines = isPlainText(withoutMark(bytes))
     ? toText(bytes)
         .split('\n')
         .map((line) => line.trim())
     : []
-  const [first, ...more] = lines.filter((line) => line !== '')
-  if (first === undefined) return [strange(source)]
-  const broken = isBroken(first, more) ? bytesOf([first, ...more].join('')) : null
-  const whole = broken && paperOf(broken, source)
-  if (whole !== null) return [whole]
-  return lines.slice(0, papersMost + 1).flatMap((line, index) => {
+  const [first, ...rest] = lines.filter((line) => line !== '')
+  if (first === undefined) return [unknownFormat(source)]
+  const unwrapped = isLineWrapped(first, rest) ? decodeLine([first, ...rest].join('')) : null
+  const single = unwrapped && classify(unwrapped, source)
+  if (single !== null) return [single]
+  return lines.slice(0, maxRecords + 1).flatMap((line, index) => {
     if (line === '') return []
-    const place = more.length === 0 ? source : `${source}:${index + 1}`
-    const block = bytesOf(line)
-    return [(block && paperOf(block, place)) ?? strange(place)]
+    const location = rest.length === 0 ? source : `${source}:${index + 1}`
+    const block = decodeLine(line)
+    return [(block && classify(block, location)) ?? unknownFormat(location)]
   })
 }
 
-/** One line that a mail program broke: pieces of one length, and no later one is a paper. */
-function isBroken(first: string, more: readonly string[]): boolean {
-  const isEven = more.every(({ length }, at) =>
-    at === more.length - 1 ? length <= first.length : length === first.length
+/** Detects a record wrapped by a mail client: equal-length lines that start no new record. */
+function isLineWrapped(first: string, rest: readonly string[]): boolean {
+  const isEven = rest.every(({ length }, index) =>
+    index === rest.length - 1 ? length <= first.length : length === first.length
   )
-  return more.length > 0 && isEven && !more.some(isPaper)
+  return rest.length > 0 && isEven && !rest.some(isRecord)
 }
 
-function isPaper(line: string): boolean {
-  const bytes = bytesOf(line)
-  return bytes !== null && paperOf(bytes, '') !== null
+function isRecord(line: string): boolean {
+  const bytes = decodeLine(line)
+  return bytes !== null && classify(bytes, '') !== null
 }
 
-/** A block in z-base-32 or, as some tools print it, in hex; no text of ours is both. */
-function bytesOf(line: string): Bytes | null {
+/** Decodes z-base-32, or hex as some tools print it. No valid record is ambiguous. */
+function decodeLine(line: string): Bytes | null {
   return /^(?:[0-9a-f]{2})+$/.test(line) ? fromHex(line) : fromLongName(line)
 }
 
@@ -176,7 +174,7 @@ function isPlainText(bytes: Bytes): boolean {
   return bytes.every((byte) => byte === 0x0a || byte === 0x0d || (byte >= 0x20 && byte < 0x7f))
 }
 
-const heads = {
+const prefixes = {
   statement: fromText('upswell/statement/1'),
   request: fromText('upswell/request/1'),
   answer: fromText('upswell/answer/1'),
@@ -186,29 +184,29 @@ const heads = {
   key: fromText('upswell/key/1')
 }
 
-/** By the first bytes, which say what it wants to be; null for what is none of ours. */
-function paperOf(bytes: Bytes, source: string): Paper | null {
-  const is = (head: Bytes): boolean => equal(bytes.subarray(0, head.byteLength), head)
-  if (is(heads.statement)) return { tag: 'statement', source, bytes }
-  if (is(heads.request)) {
-    return { tag: 'statement', source, bytes: bytes.subarray(heads.request.byteLength) }
+/** Classifies a record by its prefix. Returns null for an unknown format. */
+function classify(bytes: Bytes, source: string): Paper | null {
+  const startsWith = (prefix: Bytes): boolean => equal(bytes.subarray(0, prefix.byteLength), prefix)
+  if (startsWith(prefixes.statement)) return { tag: 'statement', source, bytes }
+  if (startsWith(prefixes.request)) {
+    return { tag: 'statement', source, bytes: bytes.subarray(prefixes.request.byteLength) }
   }
-  if (is(heads.answer)) return answerOf(bytes, source)
-  if (is(heads.card)) return { tag: 'card', source, bytes }
-  if (is(heads.invite)) {
-    const tag = hasWithin(bytes, heads.certificate) ? 'membership' : 'invite'
+  if (startsWith(prefixes.answer)) return parseAnswer(bytes, source)
+  if (startsWith(prefixes.card)) return { tag: 'card', source, bytes }
+  if (startsWith(prefixes.invite)) {
+    const tag = containsBytes(bytes, prefixes.certificate) ? 'membership' : 'invite'
     return { tag, source, bytes }
   }
-  if (is(heads.key)) {
-    const hint = 'verify the .card of this key; the key itself stays with its owner'
+  if (startsWith(prefixes.key)) {
+    const hint = 'verify the .card file instead, and keep the key file private'
     return { tag: 'unreadable', source, code: 'WRONG_TYPE', message: 'is a secret key file', hint }
   }
-  // Evidence has no text at its head: wire version, then its type.
+  // Evidence has no text prefix: it starts with a wire version and a type.
   const isEvidence = (bytes[0] === 0x01 || bytes[0] === 0x81) && bytes.byteLength > 100
   return isEvidence ? { tag: 'evidence', source, bytes } : null
 }
 
-function answerOf(bytes: Bytes, source: string): Paper {
+function parseAnswer(bytes: Bytes, source: string): Paper {
   try {
     return { tag: 'answer', source, answer: decodeAnswer(bytes) }
   } catch (error) {
@@ -218,22 +216,22 @@ function answerOf(bytes: Bytes, source: string): Paper {
   }
 }
 
-function hasWithin(bytes: Bytes, part: Bytes): boolean {
-  for (let at = 1; at + part.byteLength <= bytes.byteLength; at++) {
-    if (equal(bytes.subarray(at, at + part.byteLength), part)) return true
+function containsBytes(bytes: Bytes, part: Bytes): boolean {
+  for (let index = 1; index + part.byteLength <= bytes.byteLength; index++) {
+    if (equal(bytes.subarray(index, index + part.byteLength), part)) return true
   }
   return false
 }
 
-const noPaper =
-  'need a statement, a request, an answer, a card, an invite, or a dump of feed blocks'
+const formatHint =
+  'expected a statement, a request, an answer, a card, an invite, or a dump of feed blocks'
 
-function strange(source: string): Paper {
-  const message = 'is no statement and no paper of ours'
-  return { tag: 'unreadable', source, code: 'NOT_CANONICAL', message, hint: noPaper }
+function unknownFormat(source: string): Paper {
+  const message = 'is not an Upswell record'
+  return { tag: 'unreadable', source, code: 'NOT_CANONICAL', message, hint: formatHint }
 }
 
-/** The id that a file is named for, as in `trusted`; null for any other name. */
+/** Returns the id in a file name, as used in `trusted`, or null if the name is not an id. */
 export function idInName(source: string): Bytes | null {
   const name = source.slice(source.lastIndexOf('/') + 1)
   if (name.length !== 52) return null

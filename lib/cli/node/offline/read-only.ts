@@ -1,10 +1,10 @@
 import type { Disk } from '../../../base/ports.ts'
 
-const nothing = async (): Promise<void> => {
-  // whoever only looks leaves everything as it is
+const discard = async (): Promise<void> => {
+  // Writes are discarded.
 }
 
-/** A disk that reads, and takes every change as done without doing it. */
+/** Wraps a disk so that writes report success but change nothing. */
 export function readOnly(disk: Disk): Disk {
   return {
     read: async (path) => await disk.read(path),
@@ -13,16 +13,16 @@ export function readOnly(disk: Disk): Disk {
     stat: async (path) => await disk.stat(path),
     readLink: async (path) => await disk.readLink(path),
     freeBytes: async (path) => await disk.freeBytes(path),
-    writeDurable: nothing,
-    create: nothing,
-    append: nothing,
-    truncate: nothing,
-    makeFolder: nothing,
-    makeLink: nothing,
-    clone: nothing,
-    chmod: nothing,
-    rename: nothing,
-    remove: nothing,
-    syncFolder: nothing
+    writeDurable: discard,
+    create: discard,
+    append: discard,
+    truncate: discard,
+    makeFolder: discard,
+    makeLink: discard,
+    clone: discard,
+    chmod: discard,
+    rename: discard,
+    remove: discard,
+    syncFolder: discard
   }
 }

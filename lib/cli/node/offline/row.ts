@@ -1,20 +1,20 @@
 import type { Bytes } from '../../../base/bytes.ts'
 import type { Code } from '../../../base/codes.ts'
 
-/** What became of one paper. */
+/** The result of verifying one record. */
 export interface Row {
   /** File, or file and line, that it came from. */
   readonly source: string
-  /** In words, foreign text escaped: `trust 2`, `release stable 1.3 "1.2.0"`. */
+  /** A description with untrusted text escaped: `trust 2`, `release stable 1.3 "1.2.0"`. */
   readonly what: string
-  /** Null where it could not be read, or has none. */
+  /** Null if the record is unreadable or has no id. */
   readonly id: Bytes | null
-  /** `kept`: it has its quorum and is not acted on. `pending`: it may still be made whole. */
+  /** `kept`: has a quorum but is not applied. `pending`: may still become valid. */
   readonly verdict: 'admitted' | 'kept' | 'pending' | 'refused'
-  /** Null: nothing is wrong with it. */
+  /** Null if the record is valid. */
   readonly code: Code | null
   readonly reason: string
-  /** Keys that count on it, and how many are needed. */
+  /** The number of valid signatures, out of `need` required. */
   readonly have: number
   readonly need: number
   readonly signers: readonly string[]

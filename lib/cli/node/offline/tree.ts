@@ -1,3 +1,4 @@
+/** Verifies an installed version's files against the signed releases. */
 import { encodeManifest, treeDigest } from '../../../artifact/manifest.ts'
 import { scanTree } from '../../../artifact/scan.ts'
 import { equal, type Bytes } from '../../../base/bytes.ts'
@@ -9,22 +10,22 @@ import type { KnownRelease } from '../../../trust/belief/known.ts'
 import { toShortName } from '../../../trust/names.ts'
 import { idInName } from './papers.ts'
 
-/** A version folder: what it is, and the releases that have exactly this tree. */
+/** A folder's tree digest and the releases that match it. */
 export interface JudgedTree {
   readonly digest: Bytes
   readonly entries: number
   readonly releases: readonly { readonly known: KnownRelease; readonly platform: string }[]
 }
 
-/** Whether a folder is a tree: `ota.json` stands at the top of every one, and of nothing else. */
+/** A version folder is recognised by the `ota.json` at its top level. */
 export async function isTree(disk: Disk, folder: string): Promise<boolean> {
   return (await disk.stat(`${folder}/ota.json`))?.type === 'file'
 }
 
 /**
- * Hashes every file of a version folder and looks for its tree among the releases held. Throws
- * `BAD_TREE` for what no tree may hold, `HASH_MISMATCH` where no release has it, or the release
- * that the folder is named for has another.
+ * Hashes a version folder and finds the known releases with that tree. Throws `BAD_TREE` for
+ * forbidden content, and `HASH_MISMATCH` if none matches or the folder is named after a release
+ * that does not.
  */
 export async function judgeTree(
   disk: Disk,
@@ -34,13 +35,13 @@ export async function judgeTree(
   const manifest = await scanTree(disk, folder)
   const entries = manifest.entries.length
   const digest = treeDigest(encodeManifest(manifest))
-  const artifacts = artifactsOf(believed)
+  const artifacts = listArtifacts(believed)
   const releases = artifacts
     .filter(({ artifact }) => equal(artifact.treeDigest, digest))
     .map(({ known, artifact }) => ({ known, platform: artifact.platform }))
-  const named = idInName(folder)
-  if (named !== null && !releases.some(({ known }) => equal(known.id, named))) {
-    throw mismatch(digest, `that of release ${toShortName(named)}, for which it is named`)
+  const expectedId = idInName(folder)
+  if (expectedId !== null && !releases.some(({ known }) => equal(known.id, expectedId))) {
+    throw mismatch(digest, `that of release ${toShortName(expectedId)}, for which it is named`)
   }
   if (releases.length === 0) {
     throw mismatch(digest, `that of any of the ${artifacts.length} trees known here`)
@@ -48,12 +49,12 @@ export async function judgeTree(
   return { digest, entries, releases }
 }
 
-interface Offered {
+interface ReleaseArtifact {
   readonly known: KnownRelease
   readonly artifact: Artifact
 }
 
-function artifactsOf({ held }: Believed): readonly Offered[] {
+function listArtifacts({ held }: Believed): readonly ReleaseArtifact[] {
   return [...held.values()].flatMap(({ any }) => {
     if (any.tag !== 'release') return []
     const { known } = any
@@ -61,8 +62,8 @@ function artifactsOf({ held }: Believed): readonly Offered[] {
   })
 }
 
-function mismatch(digest: Bytes, other: string): OtaError {
-  return new OtaError('HASH_MISMATCH', `the tree has digest ${toShortName(digest)}, not ${other}`, {
-    hint: 'see what this home believes with: ota-node trust'
+function mismatch(digest: Bytes, expected: string): OtaError {
+  return new OtaError('HASH_MISMATCH', `the tree has digest ${toShortName(digest)}, not ${expected}`, {
+    hint: 'list the known releases with: ota-node trust'
   })
 }

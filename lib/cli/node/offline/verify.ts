@@ -18,29 +18,29 @@ import type { Row } from './row.ts'
 import { isTree, judgeTree } from './tree.ts'
 
 /**
- * `ota-node verify`: judges files without a network and without a daemon, and writes nothing. Ends
- * with the code of the first paper, in trust order, that does not hold.
+ * `ota-node verify`: verifies files offline and writes nothing. Fails with the code of the first
+ * invalid record in trust order.
  */
 export async function verify(context: Context): Promise<Outcome> {
-  // Loaded when asked for: the launcher shares this table and must stay small.
+  // Imported on demand to keep the launcher's memory use low.
   const { realDisk } = await import('../../../host/disk.ts')
   const disk = realDisk()
   const path = resolve(context.args[0] ?? '')
   if (await isTree(disk, path)) return await verifyTree(context, disk, path)
-  const { papers, cores } = await readPapers(disk, path)
-  const told = await toldBelief(context, disk)
-  const alone = told ?? null
-  const first = judgePapers(papers, alone)
-  // Papers that found no network of their own are read in the light of this machine's home.
-  const isBare = first.believed === null && told === undefined
-  const home = isBare ? ((await readBelief(disk, homeOf(context)))?.believed ?? null) : null
-  const judged = home === null ? first : judgePapers(papers, home)
-  for (const row of judged.rows) context.out.result('statement', dataOf(row), null)
-  return conclude(context.out, judged, heldBy(judged.believed, cores))
+  const { papers: records, cores } = await readPapers(disk, path)
+  const fromFlags = await trustStateFromFlags(context, disk)
+  const initial = fromFlags ?? null
+  const first = judgePapers(records, initial)
+  // If neither the flags nor the records identify a network, use the default home.
+  const needsHome = first.believed === null && fromFlags === undefined
+  const home = needsHome ? ((await readBelief(disk, homeOf(context)))?.believed ?? null) : null
+  const report = home === null ? first : judgePapers(records, home)
+  for (const row of report.rows) context.out.result('statement', rowData(row), null)
+  return printReport(context.out, report, heldBy(report.believed, cores))
 }
 
-/** What the flags say: undefined without any. `USAGE` for a home that holds nothing. */
-async function toldBelief(context: Context, disk: Disk): Promise<Believed | undefined> {
+/** The trust state given by `--network` or `--home`, if any. An empty home throws `USAGE`. */
+async function trustStateFromFlags(context: Context, disk: Disk): Promise<Believed | undefined> {
   const network = context.flags.text('network')
   const join = network === null ? null : parseJoin(network)
   if (context.home === null) {
@@ -53,41 +53,41 @@ async function toldBelief(context: Context, disk: Disk): Promise<Believed | unde
   })
 }
 
-function conclude(out: Output, { rows, believed }: Judged, held: readonly Held[]): Outcome {
+function printReport(out: Output, { rows, believed }: Judged, artifacts: readonly Held[]): Outcome {
   const lines = rows.map((row) => [
     row.code === null ? 'ok' : 'no',
     row.what,
     row.id === null ? '' : out.id(row.id),
-    row.code === null ? countedOn(row) : `${row.code}: ${escapeText(row.reason)}`,
+    row.code === null ? formatSigners(row) : `${row.code}: ${escapeText(row.reason)}`,
     escapeText(row.source)
   ])
-  const bad = rows.filter(({ code }) => code !== null)
-  const trees = heldData(held)
-  const data = { judged: rows.length, refused: bad.length, trees, ...beliefData(believed) }
-  const count = `${amount(rows.length, 'paper')}, ${bad.length} refused`
-  const last = `${count}  ${beliefText(out, believed)}`
-  out.result('verify', data, [...table(lines), ...heldLines(held), last])
+  const invalid = rows.filter(({ code }) => code !== null)
+  const trees = artifactData(artifacts)
+  const data = { judged: rows.length, refused: invalid.length, trees, ...networkData(believed) }
+  const count = `${amount(rows.length, 'record')}, ${invalid.length} refused`
+  const last = `${count}  ${formatNetwork(out, believed)}`
+  out.result('verify', data, [...table(lines), ...formatArtifacts(artifacts), last])
   warnExpired(out, believed)
-  const [first] = bad
+  const [first] = invalid
   if (first === undefined || first.code === null) return { data }
   const { code, reason, source, what, hint, have, need } = first
   throw new OtaError(code, `${what} in ${escapeText(source)}: ${escapeText(reason)}`, {
     ...(hint === null ? {} : { hint }),
-    facts: { judged: rows.length, refused: bad.length, source, have, need }
+    facts: { judged: rows.length, refused: invalid.length, source, have, need }
   })
 }
 
-function countedOn({ have, need, signers, reason }: Row): string {
+function formatSigners({ have, need, signers, reason }: Row): string {
   if (signers.length === 0) return escapeText(reason)
   return `${have} of ${need} (${signers.map(escapeText).join(', ')})`
 }
 
-function dataOf(row: Row): Value {
+function rowData(row: Row): Value {
   const { source, what, id, verdict, code, reason, have, need, signers, hint } = row
   return { source, what, id, verdict, code, reason, have, need, signers, hint }
 }
 
-function beliefData(believed: Believed | null): { readonly [key: string]: Value } {
+function networkData(believed: Believed | null): { readonly [key: string]: Value } {
   if (believed === null) return { network: null, trust: null, join: null }
   const { network, trust } = believed
   const newest = trust && { version: trust.body.version, id: trust.id }
@@ -98,16 +98,16 @@ function beliefData(believed: Believed | null): { readonly [key: string]: Value 
   }
 }
 
-function beliefText(out: Output, believed: Believed | null): string {
+function formatNetwork(out: Output, believed: Believed | null): string {
   if (believed === null) return 'no network'
   const { network, trust } = believed
-  if (trust === null) return `network ${out.id(network)}, no trust of it`
+  if (trust === null) return `network ${out.id(network)}, no trust available`
   const { name, version, expiresMs } = trust.body
   const until = `trust ${version} until ${formatTime(expiresMs)}`
   return `network ${out.id(network)} "${escapeText(name)}", ${until}`
 }
 
-/** The clock judges nothing here: what has expired still says who signed what. */
+/** Expiry is only a warning: an expired trust still identifies the signers. */
 function warnExpired(out: Output, believed: Believed | null): void {
   const trust = believed?.trust
   if (!trust || trust.body.expiresMs > Date.now()) return
@@ -116,14 +116,14 @@ function warnExpired(out: Output, believed: Believed | null): void {
 
 async function verifyTree(context: Context, disk: Disk, path: string): Promise<Outcome> {
   const { out } = context
-  const around = resolve(path, '..', '..')
-  const isInHome = (await disk.stat(`${around}/trusted`))?.type === 'folder'
-  const home = context.home === null && isInHome ? around : homeOf(context)
+  const enclosing = resolve(path, '..', '..')
+  const isInHome = (await disk.stat(`${enclosing}/trusted`))?.type === 'folder'
+  const home = context.home === null && isInHome ? enclosing : homeOf(context)
   const network = context.flags.text('network')
   const join = network === null ? null : parseJoin(network)
   const authority = await readBelief(disk, home, join)
   if (authority === null) {
-    throw new OtaError('USAGE', `no home here knows which releases there are`, {
+    throw new OtaError('USAGE', 'found no home with releases to compare against', {
       hint: 'give the --home of a node that follows the network of this version folder'
     })
   }
@@ -142,13 +142,13 @@ async function verifyTree(context: Context, disk: Disk, path: string): Promise<O
   return { data }
 }
 
-function heldLines(all: readonly Held[]): readonly string[] {
-  return all.map(({ label, platform, bytes, hasPatches }) => {
+function formatArtifacts(artifacts: readonly Held[]): readonly string[] {
+  return artifacts.map(({ label, platform, bytes, hasPatches }) => {
     const what = hasPatches ? 'tree and patches' : 'tree'
     return `holds "${escapeText(label)}" for ${platform}: ${what}, ${formatSize(bytes)}`
   })
 }
 
-function heldData(all: readonly Held[]): Value {
-  return all.map((one) => ({ ...one }))
+function artifactData(artifacts: readonly Held[]): Value {
+  return artifacts.map((artifact) => ({ ...artifact }))
 }

@@ -3,12 +3,12 @@ import { noLocalApp, type LocalApp } from '../../../host/app/runspec.ts'
 import type { NodeConfig } from '../config/schema.ts'
 
 /**
- * The configuration of the daemon's own network: what `[self]` says, and of the rest what is true
- * of the machine and its operator. Nothing of the app's applies.
+ * Derives the self-update network's configuration from `[self]` and the machine-wide settings.
+ * App-specific settings do not apply.
  */
 export function ownConfig(home: string, config: NodeConfig): NodeConfig {
   const { self, swarm, mirrors, limits, app, hooks, policy } = config
-  // a port that was fixed is the app's network's
+  // A fixed port is already in use by the app's network.
   const dataPort = swarm.dataPort === 'off' ? 'off' : 'any'
   return {
     network: self.network,
@@ -17,10 +17,10 @@ export function ownConfig(home: string, config: NodeConfig): NodeConfig {
     level: self.level,
     channel: self.channel,
     app: { ...app, user: null },
-    // no daemon is ended for the sake of a comparison
+    // Never restart the daemon just to serve as a control.
     policy: { ...policy, attest: 0, build: false, tier: 0, shamRestart: 'no' },
     swarm: { ...swarm, port: 0, dataPort, rendezvous: false, peers: self.peers },
-    // a neighbour keeps the network of its own daemon in the same place
+    // Other homes also keep their self-update network in `self`.
     mirrors: { urls: self.mirrors, homes: mirrors.homes.map((other) => join(other, 'self')) },
     limits,
     hooks,
@@ -28,7 +28,7 @@ export function ownConfig(home: string, config: NodeConfig): NodeConfig {
   }
 }
 
-/** A daemon is tried by running, not in a jail: it has a network and a launcher to speak to. */
+/** A daemon gets a trial but no shadow, because it needs the network and the launcher. */
 export const ownApp: LocalApp = {
   ...noLocalApp,
   handover: 'exclusive',

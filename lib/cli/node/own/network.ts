@@ -12,60 +12,59 @@ import { facts, openParts } from '../parts/open.ts'
 import { ownApp, ownConfig } from './config.ts'
 import { ownView, type OwnView } from './view.ts'
 
-const noJail = { tag: 'none', why: 'a daemon is tried by running it' } as const
+const noJail = { tag: 'none', why: 'a daemon is not run in a jail' } as const
 
 /**
- * The network of the daemon itself: a second home below this one, led by the same conductor, in
- * which the daemon is the app. Whatever is wrong with it, the app of this node is not touched, and
- * the daemon stays the one that it is.
+ * Updates the daemon by running a second `Node` in the nested home `self`, whose app is the daemon
+ * itself. A failure here leaves the real app and the current daemon running.
  */
 export class OwnNetwork {
   readonly #home: string
   readonly #config: NodeConfig
   readonly #log: Log
-  #parts: Parts | null = null
+  #resources: Parts | null = null
   #node: Node | null = null
   #packaged = ''
-  #fault: string | null = null
+  #error: string | null = null
 
   constructor(home: string, config: NodeConfig, log: Log) {
     this.#home = join(home, 'self')
     this.#config = config
-    this.#log = (event, told = {}) => log(event, { ...told, of: 'self' })
+    this.#log = (event, fields = {}) => log(event, { ...fields, of: 'self' })
   }
 
-  /** Follows the network that the operator named, if any. `view` tells what failed. */
+  /** Joins the self-update network, if configured. Errors are reported by `view`. */
   async open(): Promise<void> {
     if (!hasOwn(this.#config)) return
-    const parts = new Parts(async (own) => await this.#open(own))
-    this.#parts = parts
-    await parts.ready().catch((error: unknown) => this.#failed(error))
+    const resources = new Parts(async (own) => await this.#open(own))
+    this.#resources = resources
+    await resources.ready().catch((error: unknown) => this.#onError(error))
   }
 
   async close(): Promise<void> {
-    await this.#parts?.close()
+    await this.#resources?.close()
   }
 
-  /** What `status` of the node says of it; null: there is none. */
+  /** Returns the status, or null if self-update is not configured. */
   async view(): Promise<OwnView | null> {
     if (!hasOwn(this.#config)) return null
     const status = await this.#node?.status()
-    const found = status && ownView(this.#home, this.#packaged, status)
-    return { ...(found ?? { ...nothing, home: this.#home }), fault: this.#fault }
+    const view = status && ownView(this.#home, this.#packaged, status)
+    return { ...(view ?? { ...openingView, home: this.#home }), fault: this.#error }
   }
 
-  async #open(own: <T extends { close(): unknown }>(thing: T) => T): Promise<void> {
+  async #open(own: <T extends { close(): unknown }>(resource: T) => T): Promise<void> {
     const disk = realDisk()
     await layOwnHome(disk, this.#home, facts)
     this.#packaged = toText(
       (await disk.read(join(this.#home, 'packaged'))) ?? new Uint8Array()
     ).trim()
     const config = ownConfig(join(this.#home, '..'), this.#config)
-    const ground = await readGround(this.#home, config, this.#log)
-    this.#node = await openParts(ground, {
+    const context = await readGround(this.#home, config, this.#log)
+    this.#node = await openParts(context, {
       own,
       local: ownApp,
-      end: (error) => this.#failed(error),
+      end: (error) => this.#onError(error),
       machine: {
         check: async (tree) => await checkDaemon(disk, tree),
         means: {
@@ -77,14 +76,14 @@ export class OwnNetwork {
     })
   }
 
-  #failed(error: unknown): void {
-    if (this.#parts?.closing) return
+  #onError(error: unknown): void {
+    if (this.#resources?.closing) return
     const text = errorMessage(error)
-    this.#fault = text
+    this.#error = text
     this.#log('own-network-failed', { code: isOtaError(error) ? error.code : null, text })
-    // What is half open would hold its lock against the next start.
-    void this.#parts?.close()
+    // Release the lock, which would otherwise block the next start.
+    void this.#resources?.close()
   }
 }
 
-const nothing = { network: null, running: null, state: 'opening', next: null, quarantine: [] }
+const openingView = { network: null, running: null, state: 'opening', next: null, quarantine: [] }

@@ -1,22 +1,22 @@
 import type { ReleaseView, StatusView } from '../../../node/views.ts'
 
-/** The daemon as an app of its own network, as `status` of the node tells it. */
+/** The `self` field of the status response. */
 export interface OwnView {
-  /** Home of that network: every word of an operator works there too, with `--home`. */
+  /** The self-update home. Operator commands work on it with `--home`. */
   readonly home: string
   /** Name of the network, null while it is not known. */
   readonly network: string | null
-  /** Null: the installed daemon runs. */
+  /** Null while the daemon from the installed package runs. */
   readonly running: ReleaseView | null
-  /** State of its upgrade, as of an app. */
+  /** The upgrade state, with the same values as for an app. */
   readonly state: string
   readonly next: ReleaseView | null
   readonly quarantine: StatusView['quarantine']
-  /** Why this network is not followed, in words; null: it is. */
+  /** The error that stopped self-update, if any. */
   readonly fault: string | null
 }
 
-/** `packaged`: name of the daemon that was installed. */
+/** `packaged` is the release id that stands for the daemon from the installed package. */
 export function ownView(home: string, packaged: string, status: StatusView): OwnView {
   const { name, running, state, next, quarantine } = status
   const isInstalled = running?.release === packaged

@@ -1,3 +1,4 @@
+/** Wires a node together: deployer, store, network, control socket and mirrors. */
 import { join } from 'node:path'
 import { OtaError } from '../../../base/errors.ts'
 import type { Disk } from '../../../base/ports.ts'
@@ -33,67 +34,67 @@ export interface Opening {
   readonly own: <T extends { close(): unknown }>(thing: T) => T
   readonly local: LocalApp
   readonly end: (error: unknown) => void
-  /** Whom the app runs as, and what else is asked of a tree. */
+  /** The app's user, an extra check for trees, and capability overrides. */
   readonly machine: Pick<MachineOptions, 'user' | 'check' | 'means'>
-  /** Where the daemon itself comes from. */
+  /** Returns the self-update status. */
   readonly self: () => Promise<OwnView | null>
 }
 
-/** Everything of one home, in the order in which it is needed; the conductor of it. */
-export async function openParts(ground: Ground, opening: Opening): Promise<Node> {
-  const { own, local, end, self } = opening
-  const { clock, disk, log, home, authority, pool, identity, config, mirrors, join: told } = ground
-  const { user = null } = opening.machine
+/** Opens a home's components in dependency order and returns its `Node`. */
+export async function openParts(context: Ground, options: Opening): Promise<Node> {
+  const { own, local, end: onFatal, self } = options
+  const { clock, disk, log, home, authority, pool, identity, config, mirrors, join: networkJoin } = context
+  const { user = null } = options.machine
   const readings = await Readings.open(disk, log, join(home, 'daemon', 'readings'))
-  const machine = new Machine(clock, disk, log, {
-    ...opening.machine,
+  const deployer = new Machine(clock, disk, log, {
+    ...options.machine,
     home,
     local: () => local,
     facts,
-    release: (name) => factsOf(ground, name),
+    release: (name) => releaseFacts(context, name),
     crashAfter: process.env['OTA_CRASH_AFTER_EDGE'],
     onMetric: (reading) => readings.add(reading, clock.wallMs()),
-    parked: parkedBy(ground),
-    onLost: () => end(new OtaError('INTERNAL', 'the launcher is gone'))
+    parked: parkedBy(context),
+    onLost: () => onFatal(new OtaError('INTERNAL', 'lost the connection to the launcher'))
   })
-  own(machine)
-  await machine.ready()
-  const said = await Said.open(disk, join(home, 'daemon', 'said'), {
-    network: told.network,
+  own(deployer)
+  await deployer.ready()
+  const ownEvidence = await Said.open(disk, join(home, 'daemon', 'said'), {
+    network: networkJoin.network,
     pair: identity.pair
   })
-  const store = storeOf(ground)
+  const store = storeOf(context)
   const running = () => runningOf(authority.believed, node.runs())
-  const wire = await wireOf(ground, { running })
+  const wire = await wireOf(context, { running })
   const node: Node = new Node(
     { clock, disk, log },
     {
-      unfitText: async (name) => await unfitText(name, { disk, home: machine.home, local, facts }),
+      unfitText: async (name) => await unfitText(name, { disk, home: deployer.home, local, facts }),
       authority,
       pool,
-      said,
+      said: ownEvidence,
       readings,
-      ...seenBy(machine),
+      ...deployerDeps(deployer),
       store,
       wire,
-      ...(await waysOf(config, disk)),
-      eras: eraPorts(disk, machine)
+      ...(await localSources(config, disk)),
+      eras: eraPorts(disk, deployer)
     },
-    optionsOf(ground),
-    end
+    nodeOptions(context),
+    onFatal
   )
   own(node)
   await node.ready()
-  const shelf = shelfOf(ground, store, (bytes) => wire.publish(bytes))
-  const came = async (names: readonly string[]) => await node.cameByFile(names)
-  const bundles = new Bundles(shelf, { channel: config.channel, came })
-  const look = lookerAt(disk, machine, user)
-  const params: Around['params'] = async (about, now) =>
-    await paramsChange(disk, machine.home, { about, running: now })
-  const quit: Around['quit'] = async (how) => await machine.quit(how)
-  const seeing = { machine: look, params, self, quit }
-  const around = { clock, identity, authority, pool, store, wire, mirrors, ...seeing }
-  const control: Controlled = controlledBy(node, around, bundles)
+  const storage = shelfOf(context, store, (bytes) => wire.publish(bytes))
+  const onImported = async (names: readonly string[]) => await node.cameByFile(names)
+  const bundles = new Bundles(storage, { channel: config.channel, came: onImported })
+  const readDeployment = createDeploymentReader(disk, deployer, user)
+  const params: Around['params'] = async (about, current) =>
+    await paramsChange(disk, deployer.home, { about, running: current })
+  const quit: Around['quit'] = async (quitOptions) => await deployer.quit(quitOptions)
+  const callbacks = { machine: readDeployment, params, self, quit }
+  const controlDeps = { clock, identity, authority, pool, store, wire, mirrors, ...callbacks }
+  const control: Controlled = controlledBy(node, controlDeps, bundles)
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   own(server)
   await server.ready()
@@ -105,39 +106,38 @@ export async function openParts(ground: Ground, opening: Opening): Promise<Node>
   bundles.open()
   own(mirrors)
   await mirrors.ready()
-  mirrors.follow(takerOf(ground, wire))
+  mirrors.follow(takerOf(context, wire))
   log('ready', { address: wire.address() ?? '', release: node.runs() })
   return node
 }
 
-/** What holds the app of this machine, looked at when somebody asks. */
-function lookerAt(disk: Disk, machine: Machine, user: AppUser | null): Around['machine'] {
-  const failures = () => machine.failures.all
-  const configFault = () => machine.configFault
-  const seen = { disk, home: machine.home, user, launcherPid: process.ppid, configFault }
-  return async (names: MachineNames) => await machineView({ ...seen, failures }, names)
+function createDeploymentReader(disk: Disk, deployer: Machine, user: AppUser | null): Around['machine'] {
+  const failures = () => deployer.failures.all
+  const configFault = () => deployer.configFault
+  const deps = { disk, home: deployer.home, user, launcherPid: process.ppid, configFault }
+  return async (names: MachineNames) => await machineView({ ...deps, failures }, names)
 }
 
-/** Builds releases from their source; loaded where the operator asks for that. */
-async function builderOn(disk: Disk): Promise<NonNullable<NodeParts['builder']>> {
+/** Imported on demand, because only `[policy] build` needs it. */
+async function loadSourceBuilder(disk: Disk): Promise<NonNullable<NodeParts['builder']>> {
   const { SourceBuilder } = await import('../../../host/source/builder.ts')
   return new SourceBuilder(disk)
 }
 
-/** What the conductor asks of the machine beside its commands. */
-function seenBy(
-  machine: Machine
+/** The dependencies of the `Node` that the deployer provides. */
+function deployerDeps(
+  deployer: Machine
 ): Pick<NodeParts, 'machine' | 'responsibility' | 'lacksRoom' | 'roomText' | 'verify'> {
   return {
-    machine,
-    responsibility: () => machine.responsibility,
-    lacksRoom: async () => await machine.lacksRoom(),
-    roomText: async (release) => await machine.roomText(release),
-    verify: async (release) => await machine.verify(release)
+    machine: deployer,
+    responsibility: () => deployer.responsibility,
+    lacksRoom: async () => await deployer.lacksRoom(),
+    roomText: async (release) => await deployer.roomText(release),
+    verify: async (release) => await deployer.verify(release)
   }
 }
 
-/** What a release may require of this machine. */
+/** The host properties that a release's requirements are checked against. */
 export const facts = {
   platform: process.platform,
   arch: process.arch,
@@ -145,11 +145,10 @@ export const facts = {
   daemon: VERSION
 }
 
-/** Who this node is, and what its operator set in the configuration. */
-function optionsOf({ config, identity, join: told }: Ground): NodeOptions {
+function nodeOptions({ config, identity, join: networkJoin }: Ground): NodeOptions {
   const { policy } = config
   return {
-    network: told.network,
+    network: networkJoin.network,
     pair: identity.pair,
     membership: identity.membership,
     platform,
@@ -168,7 +167,7 @@ function optionsOf({ config, identity, join: told }: Ground): NodeOptions {
   }
 }
 
-function factsOf({ authority }: Ground, name: string): ReleaseFacts | null {
+function releaseFacts({ authority }: Ground, name: string): ReleaseFacts | null {
   const known = releaseOf(authority.believed, fromName(name))
   const found = known?.body.artifacts.find(
     (artifact) => artifact.platform === platform && artifact.component === ''
@@ -178,7 +177,7 @@ function factsOf({ authority }: Ground, name: string): ReleaseFacts | null {
   return { ...found, kind, needsShadow: policy.others.shadow === 'require' }
 }
 
-/** Where trees may come from beside the network. */
-async function waysOf({ mirrors, policy }: Ground['config'], disk: Ground['disk']) {
-  return { homes: mirrors.homes, builder: policy.build ? await builderOn(disk) : null }
+/** Local sources of trees: other homes, and building from source. */
+async function localSources({ mirrors, policy }: Ground['config'], disk: Ground['disk']) {
+  return { homes: mirrors.homes, builder: policy.build ? await loadSourceBuilder(disk) : null }
 }

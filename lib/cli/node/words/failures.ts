@@ -2,7 +2,7 @@ import type { Failure } from '../../../host/diagnostics/failures.ts'
 import { formatTime } from '../../../host/date-time.ts'
 import { detailLines, printable } from '../failure-details.ts'
 
-/** Table rows for `status` and `why`. */
+/** Formats recent failures as table rows for `status` and `why`. */
 export function failureRows(failures: readonly Failure[] = []): (readonly [string, string])[] {
   return failures.flatMap((failure) => {
     const { release, atMs, source, message, errno } = failure

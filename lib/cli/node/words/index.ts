@@ -3,18 +3,18 @@ import type { Command, Context, Outcome } from '../../frame/program.ts'
 import { parseMoment } from '../../../host/date-time.ts'
 import { looks } from '../looks/index.ts'
 
-/** Commands that ask the daemon of a home, or give it an operator's word. */
+/** Help and flags of the commands that query or control a running daemon. */
 export const words: readonly Command[] = [
   {
     name: 'status',
     usage: `Usage: ota-node status [--home DIR] [--json]
 
-What runs, what comes next, who is connected, how fresh the news is, days to trust expiry. Exit 0,
-or the code of the worst state: an era that stopped the app (40), an operator is needed (22), the
-app is unwell (20), trust (12), stale (13), disk (30), held or halted (17).
+Shows the running and next release, peers, beacon freshness and trust expiry. Exits with 0, or the
+code of the most severe condition: app stopped by an era (40), operator action required (22), app
+unhealthy (20), trust (12), stale (13), disk (30), held or halted (17).
 
 Example:
-    $ ota-node status
+  $ ota-node status
 `,
     flags: {},
     args: { min: 0, max: 0, what: 'nothing' },
@@ -24,42 +24,42 @@ Example:
     name: 'why',
     usage: `Usage: ota-node why [RELEASE] [--home DIR] [--json]
 
-Why a release is, or is not, installed here: the first condition that fails, then all that do. With
---long every condition, then this node's place in the order and its proof, computed again from the
-values that drawers gave.
+Explains why a release is or is not installed, listing the unmet conditions. --long lists every
+condition, and this node's position in the rollout order with its proof, recomputed from the
+drawers' values.
 
 Example:
-    $ ota-node why r8qqpy5c
+  $ ota-node why r8qqpy5c
 `,
     flags: {},
     args: { min: 0, max: 1, what: 'one release' },
     run: async (context) => (await import('./ask.ts')).why(context)
   },
-  word('check', { what: 'ask the peers now; exit 4 when there is nothing new' }),
-  word('hold', {
-    what: `Takes no new release until the time given, or until unhold. It survives restarts; what
-runs goes on, and an upgrade in its trial ends by its own result.`,
+  daemonCommand('check', { what: 'Asks peers for updates now. Exits with 4 if there is nothing new.' }),
+  daemonCommand('hold', {
+    what: `Suspends upgrades until the given time, or until unhold. The hold survives restarts. The
+app keeps running, and an upgrade already on trial finishes normally.`,
     shown: ' [--until TIME] [--reason TEXT]',
-    example: ' --until 6h --reason "fair until tonight"',
+    example: ' --until 6h --reason "trade show"',
     flags: { until: { type: 'text' }, reason: { type: 'text' } },
     args: ({ flags }) => ({
-      ...given('until', untilMs(flags.text('until'))),
-      ...given('reason', flags.text('reason'))
+      ...optionalArg('until', untilMs(flags.text('until'))),
+      ...optionalArg('reason', flags.text('reason'))
     })
   }),
-  word('unhold', { what: 'take new releases again' }),
-  word('pin', { what: 'Takes no other release than this one until unpin.', names: ['release'] }),
-  word('unpin', { what: 'take any release again' }),
-  word('skip', {
-    what: 'Passes exactly this release over; the next one is taken.',
+  daemonCommand('unhold', { what: 'Resumes upgrades after a hold.' }),
+  daemonCommand('pin', { what: 'Accepts only this release until unpin.', names: ['release'] }),
+  daemonCommand('unpin', { what: 'Removes the pin.' }),
+  daemonCommand('skip', {
+    what: 'Skips this release. Later releases are installed as usual.',
     names: ['release']
   }),
-  word('unskip', { what: 'Takes back a skip.', names: ['release'] }),
-  word('apply', {
-    what: `Says yes to a release, where the level is stage or it asks first; it starts in its
-turn. With --now at once: place in the order, random delay, bake and rollouts before it are skipped
-for this node only, and its reports count nowhere. With --skip-window outside of a maintenance
-window. Nothing skips trust, order, quarantine, pause, halt, abort, floor, attestations,
+  daemonCommand('unskip', { what: 'Undoes a skip.', names: ['release'] }),
+  daemonCommand('apply', {
+    what: `Approves a release when the level is stage or consent is required; it starts in its turn.
+--now starts it immediately on this node, ignoring rollout order, random delay, bake time and
+earlier rollouts; its reports are then not counted. --skip-window ignores maintenance windows.
+Neither flag bypasses trust, release order, quarantine, pause, halt, abort, floor, attestations,
 requirements, shadow or trial.`,
     shown: ' [RELEASE] [--now] [--skip-window]',
     example: ' r8qqpy5c --now',
@@ -67,14 +67,14 @@ requirements, shadow or trial.`,
     flags: { now: { type: 'switch' }, 'skip-window': { type: 'switch' } },
     args: ({ args, flags }) => ({
       release: args[0] ?? '',
-      ...given('now', flags.has('now') ? 'yes' : null),
-      ...given('skip-window', flags.has('skip-window') ? 'yes' : null)
+      ...optionalArg('now', flags.has('now') ? 'yes' : null),
+      ...optionalArg('skip-window', flags.has('skip-window') ? 'yes' : null)
     })
   }),
-  word('vote', {
-    what: `Votes on a release that asks for votes, for the slot of this node: no node starts it
-before it is accepted. A later vote replaces an earlier one, until the vote closes; ota-node why
-shows how it stands. The reason, at most 64 bytes, goes to everybody.`,
+  daemonCommand('vote', {
+    what: `Casts this node's vote on a release that requires one. No node starts the release until
+it is accepted. You can change the vote until voting closes; ota-node why shows the tally. The
+reason, at most 64 bytes, is visible to the whole network.`,
     shown: ' RELEASE yes|no|abstain [--reason TEXT]',
     names: ['release', 'choice'],
     example: ' r8qqpy5c no --reason "breaks arm64"',
@@ -82,48 +82,47 @@ shows how it stands. The reason, at most 64 bytes, goes to everybody.`,
     args: ({ args, flags }) => ({
       release: args[0] ?? '',
       choice: args[1] ?? '',
-      ...given('reason', flags.text('reason'))
+      ...optionalArg('reason', flags.text('reason'))
     })
   }),
-  word('rollback', {
-    what: `Goes back to the previous version and keeps off the one that runs. --to names the
-version that must be the one before, so that nothing else is gone back to by mistake. Where the
-previous version cannot read what was written since, --accept-loss goes back to its own state:
-what was written since is kept in its generation, and nobody reads it.`,
+  daemonCommand('rollback', {
+    what: `Rolls back to the previous version and blocks the current one. With --to, fails unless
+RELEASE is the previous version. If the previous version cannot read the current state,
+--accept-loss restores its old state; newer data stays on disk in its own generation, unused.`,
     shown: ' [--to RELEASE] [--accept-loss]',
     flags: { to: { type: 'text' }, 'accept-loss': { type: 'switch' } },
     args: ({ flags }) => ({
-      ...given('to', flags.text('to')),
-      ...given('accept-loss', flags.has('accept-loss') ? 'yes' : null)
+      ...optionalArg('to', flags.text('to')),
+      ...optionalArg('accept-loss', flags.has('accept-loss') ? 'yes' : null)
     })
   }),
-  word('keep', { what: 'Stays on the release that runs, where an upgrade is stuck.' }),
-  word('quit', {
-    what: `Ends the app, the daemon and the launcher of this home, as SIGTERM to ota-node run does.
-With --keep-app the app goes on by itself, watched by nobody, until the next ota-node run: for one
-that holds its addresses itself (level 1 and 2, or no proxy). What it prints is not kept then. A
-unit of systemd starts the launcher again, and ends what is left of it: stop the unit instead.`,
+  daemonCommand('keep', { what: 'Resolves a stuck upgrade by keeping the running release.' }),
+  daemonCommand('quit', {
+    what: `Stops the app, daemon and launcher, like sending SIGTERM to ota-node run. --keep-app
+leaves the app running unsupervised until the next ota-node run, and its output is discarded. This
+needs an app that owns its sockets (level 1 or 2, or no proxy). Under systemd, stop the unit
+instead: systemd would kill the remaining processes and restart the launcher.`,
     shown: ' [--keep-app]',
     flags: { 'keep-app': { type: 'switch' } },
-    args: ({ flags }) => given('keep-app', flags.has('keep-app') ? 'yes' : null)
+    args: ({ flags }) => optionalArg('keep-app', flags.has('keep-app') ? 'yes' : null)
   }),
-  word('gc', {
-    what: `Removes the previous version now. By itself it stays until the fleet completed the one
-that runs, and a day more; state that was left by a take-back stays in any case.`,
+  daemonCommand('gc', {
+    what: `Removes the previous version now. Normally it is kept until a day after the fleet
+completes the current release. State left behind by a rollback is never removed.`,
     example: ' --force',
     flags: { force: { type: 'switch' } },
-    force: 'no way leads back from what runs here then'
+    force: 'you will no longer be able to roll back'
   }),
-  word('quarantine clear', {
-    what: `Ends the quarantine of a release, whatever its reason: it is judged anew, and may fail.
-It may start within a second; hold this node first if it should not.`,
+  daemonCommand('quarantine clear', {
+    what: `Clears a release's quarantine, whatever the cause. The release is evaluated again and may
+start within a second; hold this node first to prevent that.`,
     names: ['release'],
     example: ' r8qqpy5c --force',
     flags: { force: { type: 'switch' } },
-    force: 'what was seen of this release here is put aside'
+    force: 'the recorded failure of this release will be disregarded'
   }),
-  word('label', {
-    what: 'Sets labels of this node, and prints all; NAME= takes one away.',
+  daemonCommand('label', {
+    what: 'Sets labels on this node and prints all of them. NAME= removes a label.',
     shown: ' NAME=VALUE...',
     example: ' site=berlin',
     most: 32,
@@ -133,48 +132,48 @@ It may start within a second; hold this node first if it should not.`,
   ...looks
 ]
 
-interface Word {
+interface DaemonCommandSpec {
   readonly what: string
-  /** Arguments that must be there, each one word. */
+  /** Names of the required positional arguments. */
   readonly names?: readonly string[]
-  /** Arguments and flags as the usage shows them, where they are not the names. */
+  /** The arguments and flags in the usage line. Defaults to `names`. */
   readonly shown?: string
   readonly example?: string
-  /** The most arguments, where they may be left out. */
+  /** The maximum number of arguments, if some are optional. */
   readonly most?: number
   readonly flags?: Command['flags']
-  /** What is lost, so that `--force` is asked for. */
+  /** If set, the command requires `--force`; the text explains the consequence. */
   readonly force?: string
-  /** What the daemon is told; the names, unless given. */
+  /** Builds the arguments sent to the daemon. Defaults to the positionals, keyed by `names`. */
   readonly args?: (context: Context) => Readonly<Record<string, string>>
 }
 
-function word(name: string, spec: Word): Command {
-  const { what, names = [], flags = {}, force } = spec
-  const shown = spec.shown ?? names.map((arg) => ` ${arg.toUpperCase()}`).join('')
+function daemonCommand(name: string, spec: DaemonCommandSpec): Command {
+  const { what: description, names = [], flags = {}, force } = spec
+  const synopsis = spec.shown ?? names.map((arg) => ` ${arg.toUpperCase()}`).join('')
   const forced = force === undefined ? '' : ' --force'
   const call = `ota-node ${name}`
   const example = `${call}${spec.example ?? names.map(() => ' r8qqpy5c').join('')}`
-  const most = spec.most ?? names.length
+  const maxArgs = spec.most ?? names.length
   return {
     name,
-    usage: `Usage: ${call}${shown}${forced} [--home DIR]
+    usage: `Usage: ${call}${synopsis}${forced} [--home DIR]
 
-${what}
+${description}
 
 Example:
     $ ${example}
 `,
     flags,
-    args: { min: names.length, max: most, what: most === 0 ? 'nothing' : (names[0] ?? 'those') },
-    run: async (context) => await obey(context, name, spec)
+    args: { min: names.length, max: maxArgs, what: maxArgs === 0 ? 'nothing' : (names[0] ?? 'those') },
+    run: async (context) => await runDaemonCommand(context, name, spec)
   }
 }
 
-async function obey(context: Context, name: string, spec: Word): Promise<Outcome> {
+async function runDaemonCommand(context: Context, name: string, spec: DaemonCommandSpec): Promise<Outcome> {
   const { names = [], force } = spec
-  const plain = Object.fromEntries(names.map((key, at) => [key, context.args[at] ?? '']))
-  const args = spec.args?.(context) ?? plain
+  const positionals = Object.fromEntries(names.map((key, index) => [key, context.args[index] ?? '']))
+  const args = spec.args?.(context) ?? positionals
   if (force !== undefined && !context.flags.has('force')) {
     throw new OtaError('USAGE', `${name} needs --force: ${force}`, {
       hint: `see first: ota-node ${name.startsWith('quarantine') ? 'quarantine ls' : 'status'}`
@@ -184,11 +183,11 @@ async function obey(context: Context, name: string, spec: Word): Promise<Outcome
   return await (await import('./ask.ts')).say(context, name, args)
 }
 
-function given(name: string, value: string | null): Readonly<Record<string, string>> {
+function optionalArg(name: string, value: string | null): Readonly<Record<string, string>> {
   return value === null ? {} : { [name]: value }
 }
 
-/** The same as the milliseconds a daemon is told. */
+/** Converts `--until` to the Unix milliseconds that the daemon expects. */
 function untilMs(text: string | null): string | null {
   return text === null ? null : String(parseMoment(text, '--until', Date.now()))
 }

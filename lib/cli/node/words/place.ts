@@ -1,3 +1,4 @@
+/** Verifies and formats a node's position in the rollout order, for `why --long`. */
 import { concat, equal, fromHex, toHex } from '../../../base/bytes.ts'
 import { isOtaError } from '../../../base/errors.ts'
 import { placeOf } from '../../../crowd/draws.ts'
@@ -7,19 +8,19 @@ import { fromName } from '../../../trust/names.ts'
 import { escapeText } from '../../frame/text.ts'
 import { formatShare } from '../../frame/units.ts'
 
-/** What came of computing a place again from what the daemon showed, and from nothing else. */
+/** The result of recomputing a position from the daemon's response alone. */
 export interface PlaceCheck {
-  /** Each drawer's value meets the root that the trust lists for her. */
+  /** Whether each drawer's value matches its root in the trust. */
   readonly drawers: readonly { readonly label: string; readonly ok: boolean }[]
-  /** The seed follows from release id and values. */
+  /** Whether the seed follows from the release id and the values. */
   readonly seed: boolean
-  /** The place follows from seed and node key. */
+  /** Whether the position follows from the seed and the node key. */
   readonly place: boolean
 }
 
-/** Computes seed and place again; everything false for what cannot even be read. */
+/** Recomputes seed and position. Malformed input fails the checks. */
 export function checkPlace(release: string, place: PlaceView): PlaceCheck {
-  const drawers = (place.proof ?? []).map((one) => ({ label: one.label, ok: isProven(one) }))
+  const drawers = (place.proof ?? []).map((draw) => ({ label: draw.label, ok: isProven(draw) }))
   try {
     const values = (place.proof ?? []).map(({ value }) => fromHex(value))
     const seed = seedOf(fromName(release), values)
@@ -47,28 +48,28 @@ function isProven({ key, value, index, path, root }: DrawView): boolean {
   }
 }
 
-function told(ok: boolean): string {
+function mark(ok: boolean): string {
   return ok ? 'ok' : 'no'
 }
 
-/** The place of this node, its proof, and how anybody computes it again. */
+/** Formats the position, its proof and the formula for reproducing it. */
 export function placeLines({ release, place }: WhyView): readonly string[] {
   if (release === null || place === null) return []
   const check = checkPlace(release, place)
   const drawn =
     place.proof === null
       ? ['  no drawer is named: the order could be steered by the drafter']
-      : place.proof.map((one, at) => {
-          const ok = told(check.drawers[at]?.ok === true)
-          const value = `value ${one.index} of her anchor ${one.root.slice(0, 16)}`
-          return `  ${ok.padEnd(3)} drawer ${escapeText(one.label)}: ${value} is ${one.value}`
+      : place.proof.map((draw, index) => {
+          const ok = mark(check.drawers[index]?.ok === true)
+          const value = `value ${draw.index} of anchor ${draw.root.slice(0, 16)}`
+          return `  ${ok.padEnd(3)} drawer ${escapeText(draw.label)}: ${value} is ${draw.value}`
         })
   return [
     `place ${formatShare(place.ppm)} of the order`,
     ...drawn,
-    `  ${told(check.seed).padEnd(3)} seed  ${place.seed}`,
-    `  ${told(check.place).padEnd(3)} place ${place.u}  of node ${place.nodeKey}`,
-    '  again: seed = H("seed", release id, values in key order)',
+    `  ${mark(check.seed).padEnd(3)} seed  ${place.seed}`,
+    `  ${mark(check.place).padEnd(3)} place ${place.u}  of node ${place.nodeKey}`,
+    '  check: seed = H("seed", release id, values in key order)',
     '         place = first 8 bytes of H("cohort", seed, node key)',
     '         H(tag, f…) = BLAKE2b-256(lp("upswell/1/crowd/" + tag) lp(f)…), lp: u32le length first'
   ]

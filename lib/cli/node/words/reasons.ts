@@ -1,48 +1,48 @@
 import type { Reason } from '../../../cutover/reasons.ts'
 
-/** Why a release was left or put aside, by its name in the journal. */
-const words: Readonly<Record<Reason, string>> = {
-  'start-timeout': 'it was not well in time',
-  'stop-timeout': 'it did not end when asked',
-  exit: 'it ended by itself',
-  'crash-loop': 'it ended again and again',
-  watchdog: 'it gave no sign of life',
+/** Descriptions of the journal's reasons for dropping or quarantining a release. */
+const descriptions: Readonly<Record<Reason, string>> = {
+  'start-timeout': 'it did not become healthy in time',
+  'stop-timeout': 'it did not stop in time',
+  exit: 'it exited unexpectedly',
+  'crash-loop': 'it crashed repeatedly',
+  watchdog: 'it missed its watchdog deadline',
   health: 'its probes failed',
-  migrate: 'its state could not be made',
-  check: 'its check of the state failed',
+  migrate: 'its state migration failed',
+  check: 'its state check failed',
   'kind-lost': 'a part of the state would have been lost',
-  'phone-home': 'it tried to reach what it does not declare',
+  'phone-home': 'it tried to reach an undeclared destination',
   'shadow-write': 'it tried to write the live state',
-  params: 'it did not take its parameters',
-  'over-limit': 'it went over its limits',
-  pause: 'nobody was served for too long',
-  'tree-rule': 'its files are not what a release may have',
-  unreproducible: 'its source builds something else',
+  params: 'it rejected its parameters',
+  'over-limit': 'it exceeded its limits',
+  pause: 'service was interrupted for too long',
+  'tree-rule': 'it contains files that are not allowed in a release',
+  unreproducible: 'its source does not reproduce the signed build',
   'rehearsal-loop': 'it took the machine down three times',
-  operator: 'an operator went back from it',
-  disk: 'there was no room on the disk',
+  operator: 'an operator rolled it back',
+  disk: 'the disk was full',
   denied: 'the disk could not be written',
-  port: 'its address is taken by another program',
-  memory: 'there was no memory to start it',
-  neighbour: 'other programs took the memory',
-  unavailable: 'this machine could not do what it needs',
+  port: 'its address is in use by another program',
+  memory: 'there was not enough memory to start it',
+  neighbour: 'other programs used up the memory',
+  unavailable: 'this machine lacks a required capability',
   'cannot-build': 'it cannot be built here',
-  command: 'the program of [app] command is not there',
-  hook: 'the program of [hooks] said no',
-  'hook-retries': 'a program of it asked for another try too often',
-  'baseline-bad': 'the version before was unwell already',
+  command: 'the [app] command was not found',
+  hook: 'a [hooks] command rejected it',
+  'hook-retries': 'a hook requested too many retries',
+  'baseline-bad': 'the previous version was already unhealthy',
   'host-lost': 'the machine went down',
   halted: 'the fleet halted it',
   aborted: 'its signers aborted it',
-  floor: 'it lies below a floor',
+  floor: 'it is below a version floor',
   held: 'it was held',
-  superseded: 'a newer release took its place',
-  'no-source': 'nobody has its bytes',
-  'fetch-budget': 'fetching it took too much',
-  'not-eligible': 'it is not for this machine'
+  superseded: 'a newer release superseded it',
+  'no-source': 'no source has its content',
+  'fetch-budget': 'it exceeded the download budget',
+  'not-eligible': 'it is incompatible with this machine'
 }
 
-/** A reason in words; one of another version of this program as it is written. */
+/** Describes a reason. An unknown one, written by another version, is returned unchanged. */
 export function reasonText(reason: string): string {
-  return Object.hasOwn(words, reason) ? words[reason as Reason] : reason
+  return Object.hasOwn(descriptions, reason) ? descriptions[reason as Reason] : reason
 }

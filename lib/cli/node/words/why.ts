@@ -8,9 +8,9 @@ import { changeLines } from './machine.ts'
 import { placeLines } from './place.ts'
 import { queuedText } from './queued.ts'
 
-/** What the control socket answers to `why`. */
+/** The response to `GET /why` on the control socket. */
 export interface NodeWhy extends WhyView {
-  /** Absent or null: it changes none, or nobody can say yet. */
+  /** Absent or null if the release changes no parameters, or that is not known yet. */
   readonly params?: ParamsChange | null
   /** The shadow report as lines. Older daemons omit this and `failures`. */
   readonly shadow?: readonly string[]
@@ -18,36 +18,36 @@ export interface NodeWhy extends WhyView {
 }
 
 /**
- * `ota-node why`: the sentence, then what is not met or not looked at yet. `long`: every condition
- * in the order it is checked, then the place of this node with its proof.
+ * Formats `ota-node why`: a summary, then the unmet and unchecked conditions. With `long`, lists
+ * every condition in evaluation order, then the node's rollout position and its proof.
  */
 export function whyLines(view: NodeWhy, { long }: { readonly long: boolean }): readonly string[] {
   const { conditions, params, queued } = view
   const next = queued === undefined ? [] : [`next: ${queuedText(queued)}`]
   const head = [escapeText(view.sentence), ...next, ...(params == null ? [] : changeLines(params))]
-  const shadow = (view.shadow ?? []).map((line, at) => `${at === 0 ? '' : '  '}${printable(line)}`)
+  const shadow = (view.shadow ?? []).map((line, index) => `${index === 0 ? '' : '  '}${printable(line)}`)
   const causes = [...shadow, ...table(failureRows(view.failures))]
-  if (long) return [...head, ...grouped(conditions), ...placeLines(view), ...causes]
-  // What runs is past all that was never looked at.
-  const isOpen = view.state === 'running' ? [false] : [false, null]
-  const open = conditions.filter(({ ok }) => isOpen.some((one) => one === ok))
-  const met = conditions.length - open.length
+  if (long) return [...head, ...formatConditions(conditions), ...placeLines(view), ...causes]
+  // Unchecked conditions no longer matter once the release is running.
+  const shownResults = view.state === 'running' ? [false] : [false, null]
+  const unmet = conditions.filter(({ ok }) => shownResults.some((result) => result === ok))
+  const met = conditions.length - unmet.length
   const rest = met === 0 ? [] : [`  ok  ${met} more; --long lists them, and the place of this node`]
-  return [...head, ...grouped(open), ...rest, ...causes]
+  return [...head, ...formatConditions(unmet), ...rest, ...causes]
 }
 
-/** One line a condition; those that nobody looked at yet stand together by their names. */
-function grouped(conditions: WhyView['conditions']): readonly string[] {
+/** One line per condition. Adjacent unchecked conditions with the same text share a line. */
+function formatConditions(conditions: WhyView['conditions']): readonly string[] {
   const lines: string[] = []
-  let open: string[] = []
-  const close = (text: string): void => {
-    if (open.length > 0) lines.push(`  ?   ${open.join(', ')} (${escapeText(text)})`)
-    open = []
+  let unchecked: string[] = []
+  const flush = (text: string): void => {
+    if (unchecked.length > 0) lines.push(`  ?   ${unchecked.join(', ')} (${escapeText(text)})`)
+    unchecked = []
   }
-  for (const [at, { id, ok, text }] of conditions.entries()) {
+  for (const [index, { id, ok, text }] of conditions.entries()) {
     if (ok === null) {
-      open.push(id)
-      if (conditions[at + 1]?.ok !== null || conditions[at + 1]?.text !== text) close(text)
+      unchecked.push(id)
+      if (conditions[index + 1]?.ok !== null || conditions[index + 1]?.text !== text) flush(text)
     } else lines.push(`  ${(ok ? 'ok' : 'no').padEnd(3)} ${escapeText(text)}`)
   }
   return lines
