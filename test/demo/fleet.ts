@@ -6,7 +6,7 @@ import { isOtaError } from '../../lib/base/errors.ts'
 import { start, stop } from './proc.ts'
 import { reservePort } from '../tools/ports.ts'
 
-/** What the demo reads of `ota-node status --json`; the fields are those of the program. */
+/** The fields of `ota-node status --json` that demos use. */
 export interface NodeStatus {
   readonly running: { readonly release: string; readonly label: string } | null
   readonly state: string
@@ -57,11 +57,11 @@ export interface FleetOptions {
   readonly nodes: number
   readonly inviteFile: string
   readonly bootstrap: string
-  /** Lines of `ota-node.toml` that a node has beside the others, for its top and for `[app]`. */
+  /** Extra `ota-node.toml` lines per node, for the top level and for `[app]`. */
   readonly more?: (index: number) => { readonly top: string; readonly app: string }
 }
 
-/** Twenty machines on one: each a home of its own, each started with `ota-node run`. */
+/** A local fleet of `ota-node run` processes, each with its own home. */
 export class Fleet {
   readonly members: Member[] = []
 
@@ -79,7 +79,7 @@ export class Fleet {
     for (const [index, port] of ports.entries()) {
       const home = join(options.root, `node-${index}`)
       await mkdir(home, { mode: 0o711 })
-      await writeFile(join(home, 'ota-node.toml'), configOf(options, index, port))
+      await writeFile(join(home, 'ota-node.toml'), nodeConfig(options, index, port))
       fleet.members.push({ index, home, port, launcher: null, status: null })
     }
     return fleet
@@ -92,7 +92,7 @@ export class Fleet {
     member.launcher = start('ota-node', ['run', '--home', home], { cwd: home, logFile, env })
   }
 
-  /** Ends a node as its service manager would. */
+  /** Stops a node as a service manager would. */
   async stopOne(member: Member): Promise<void> {
     const { launcher } = member
     if (launcher !== null) await stop(launcher, 12_000)
@@ -100,14 +100,14 @@ export class Fleet {
     member.status = null
   }
 
-  /** Asks every daemon; one that does not answer keeps its last status. */
+  /** Polls every daemon. An unreachable daemon keeps its last status. */
   async refresh(): Promise<void> {
     await Promise.all(
       this.members.map(async (member) => {
         if (member.launcher === null) return
         const socket = join(member.home, 'run', 'ctl.sock')
         try {
-          // The daemon is ours and of this very build.
+          // Cast: the daemon comes from this build.
           member.status = (await callDaemon(socket, {
             method: 'GET',
             path: '/status'
@@ -119,7 +119,7 @@ export class Fleet {
     )
   }
 
-  /** Nodes whose app in charge is this release, by label. */
+  /** Counts the nodes whose active release has this label. */
   on(label: string): number {
     return this.members.filter((member) => member.status?.running?.label === label).length
   }
@@ -129,7 +129,7 @@ export class Fleet {
   }
 }
 
-function configOf(options: FleetOptions, index: number, port: number): string {
+function nodeConfig(options: FleetOptions, index: number, port: number): string {
   const { top, app } = options.more?.(index) ?? { top: '', app: '' }
   return [
     top,
@@ -138,7 +138,7 @@ function configOf(options: FleetOptions, index: number, port: number): string {
     '[app]',
     `listen = ["http=tcp:127.0.0.1:${port}"]`,
     app,
-    // Rehearsals take a minute each; tests of their own show them.
+    // Shadow runs take a minute each and have their own tests.
     '[policy]',
     'shadow = "off"',
     'phoneHome = "off"',
