@@ -1,3 +1,4 @@
+/** Checks the package's exports and type declarations. */
 import { readFileSync } from 'node:fs'
 import test from 'brittle'
 import { VERSION } from '../lib/cli/version.ts'
@@ -5,7 +6,7 @@ import * as surface from '../lib/index.ts'
 import { readCode } from './tools/sources.ts'
 import { compile, install } from './types/consumer.ts'
 
-/** Names that a program may import; more than this is no longer a small surface. */
+/** Keeps the public API small. */
 const namesMax = 25
 
 interface PublicNames {
@@ -17,7 +18,7 @@ function listed(): PublicNames {
   return JSON.parse(readFileSync('fixtures/public.json', 'utf8')) as PublicNames
 }
 
-/** The names in the export clauses of lib/index.ts, types apart. */
+/** The values and types exported by lib/index.ts. */
 function exported(): PublicNames {
   const code = readCode('lib/index.ts')
   const values: string[] = []
@@ -35,22 +36,22 @@ function exported(): PublicNames {
   return { values: values.toSorted(), types: types.toSorted() }
 }
 
-test('the public names are those of the list, and the list is short', (t) => {
+test('the exports match fixtures/public.json and stay within the limit', (t) => {
   const list = listed()
   t.alike(exported(), list)
-  t.alike(Object.keys(surface).toSorted(), list.values, 'what a program finds when it runs')
-  t.absent(readCode('lib/index.ts').includes('*'), 'by name')
+  t.alike(Object.keys(surface).toSorted(), list.values, 'runtime exports')
+  t.absent(readCode('lib/index.ts').includes('*'), 'no wildcard exports')
   const count = list.values.length + list.types.length
   t.comment(`checked ${count} public names`)
   t.ok(count >= 5 && count <= namesMax, `${count} names, at most ${namesMax}`)
 })
 
-test('both programs say the version of the package', (t) => {
+test('VERSION matches package.json', (t) => {
   const { version } = JSON.parse(readFileSync('package.json', 'utf8')) as { version: string }
   t.is(VERSION, version)
 })
 
-/** What somebody may write who has installed the package and no types of Node. */
+/** A consumer program that must compile without @types/node. */
 const consumer = `
 import {
   connect,
@@ -154,13 +155,13 @@ subscribe({ network: '', folder: '' }).on('frobnicated', () => {})
 subscribe({ network: '' })
 `
 
-test('a program without the types of Node compiles against the package', async (t) => {
+test('a consumer compiles against the package without @types/node', async (t) => {
   const folder = await t.tmp()
   install(folder)
   const good = compile(folder, consumer)
   t.is(good.output, '')
   t.is(good.exit, 0)
   const bad = compile(folder, consumer.replace('release.label', 'release.colour'))
-  t.ok(bad.output.includes('TS2339'), 'and a wrong one does not')
+  t.ok(bad.output.includes('TS2339'), 'a type error is detected')
   t.not(bad.exit, 0)
 })

@@ -1,4 +1,4 @@
-// `ota-node doctor`: each thing it looks at, in its good state, its doubtful and its bad one.
+// Tests the ok, warn and fail states of each `ota-node doctor` check.
 import { chmod, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -22,7 +22,7 @@ const names: readonly CapabilityName[] = [
   'netwatch-count'
 ]
 
-function able(...has: readonly CapabilityName[]): Capabilities {
+function withCapabilities(...has: readonly CapabilityName[]): Capabilities {
   const all = Object.fromEntries(names.map((name) => [name, has.includes(name)]))
   const jail = { kind: 'unshare', path: '', system: { readOnly: [], links: [] } } as const
   return { bits: 0, has: all as Capabilities['has'], jail, why: '' }
@@ -36,7 +36,7 @@ const good: MachineFacts = {
     { path: '/srv/demo/daemon/keys/node', kind: 'file', mode: 0o600, uid: 0, needs: 'own' }
   ],
   space: { freeBytes: 10_000_000_000, needBytes: 70_000_000 },
-  capabilities: able('reflink', 'netwatch-full'),
+  capabilities: withCapabilities('reflink', 'netwatch-full'),
   means: { cgroup: null, setpriv: '/s', prlimit: '/p', isRoot: true, nofileHard: null },
   systemd: { runs: true, unit: 'ota-node@demo.service' },
   launcherPid: 7,
@@ -45,70 +45,70 @@ const good: MachineFacts = {
   previous: { release: 'r'.repeat(52), fault: null },
   running: 's'.repeat(52)
 }
-const wants: Insisted = { shadow: 'prefer', phoneHome: 'prefer', user: 'relay' }
+const required: Insisted = { shadow: 'prefer', phoneHome: 'prefer', user: 'relay' }
 
 const states = (findings: readonly Finding[]): string =>
   findings.map(({ id, state }) => `${id} ${state}`).join(', ')
-const of = (id: string, change: Partial<MachineFacts>, by = wants): Finding | undefined =>
-  judgeMachine({ ...good, ...change }, by).find((one) => one.id === id)
+const machineFinding = (id: string, change: Partial<MachineFacts>, policy = required): Finding | undefined =>
+  judgeMachine({ ...good, ...change }, policy).find((finding) => finding.id === id)
 
-const space = (freeBytes: number) => of('space', { space: { freeBytes, needBytes: 100 } })?.state
+const space = (freeBytes: number) => machineFinding('space', { space: { freeBytes, needBytes: 100 } })?.state
 const feeds = (...list: readonly string[]) => ({
-  feeds: list.map((word) => ({ key: 'k', state: word }))
+  feeds: list.map((value) => ({ key: 'k', state: value }))
 })
-const slot = (word: string) => ({ slot: { slot: 3, invite: 'i', state: word, reason: 'x' } })
+const slot = (value: string) => ({ slot: { slot: 3, invite: 'i', state: value, reason: 'x' } })
 
-test('a good machine is ok in everything', (t) => {
+test('a healthy machine passes every check', (t) => {
   const ids = 'modes space jail egress snapshot isolation limits service open-files way-back'
-  t.is(states(judgeMachine(good, wants)), ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, '))
+  t.is(states(judgeMachine(good, required)), ids.replaceAll(/\S+/g, '$& ok').replaceAll('ok ', 'ok, '))
 })
 
-test('folders and keys that others can reach fail, with the command that helps', (t) => {
+test('loose permissions fail, with a command to fix them', (t) => {
   const keys = '/srv/demo/daemon/keys'
-  const one = (change: object) =>
-    of('modes', {
+  const finding = (change: object) =>
+    machineFinding('modes', {
       modes: [{ path: keys, kind: 'folder', mode: 0o700, uid: 0, needs: 'own', ...change }]
     })
-  t.is(one({})?.state, 'ok')
-  t.is(one({ mode: 0o750 })?.state, 'fail')
-  t.is(one({ mode: 0o750 })?.next, `run: chmod go-rwx ${keys}`)
-  t.is(one({ mode: 0o755, needs: 'write' })?.state, 'ok')
-  t.is(one({ mode: 0o775, needs: 'write' })?.state, 'fail')
-  t.ok(one({ kind: 'link', mode: 0o777 })?.text.includes('is a link'))
+  t.is(finding({})?.state, 'ok')
+  t.is(finding({ mode: 0o750 })?.state, 'fail')
+  t.is(finding({ mode: 0o750 })?.next, `run: chmod go-rwx ${keys}`)
+  t.is(finding({ mode: 0o755, needs: 'write' })?.state, 'ok')
+  t.is(finding({ mode: 0o775, needs: 'write' })?.state, 'fail')
+  t.ok(finding({ kind: 'link', mode: 0o777 })?.text.includes('is a link'))
 })
 
-test('space is held against what the next install needs', (t) => {
+test('free space is compared with what the next install needs', (t) => {
   t.alike([space(200), space(199), space(100), space(99)], ['ok', 'warn', 'warn', 'fail'])
 })
 
-test('what this machine cannot do is a warning, and a fault where it is insisted on', (t) => {
-  const none = { ...able(), jail: null, why: 'no user namespaces' }
+test('a missing capability warns, or fails if it is required', (t) => {
+  const none = { ...withCapabilities(), jail: null, why: 'no user namespaces' }
   const jail = (shadow: Insisted['shadow']) =>
-    of('jail', { capabilities: none }, { ...wants, shadow })?.state
+    machineFinding('jail', { capabilities: none }, { ...required, shadow })?.state
   t.alike([jail('off'), jail('prefer'), jail('require')], ['ok', 'warn', 'fail'])
   const egress = (phoneHome: Insisted['phoneHome'], ...has: CapabilityName[]) =>
-    of('egress', { capabilities: able(...has) }, { ...wants, phoneHome })?.state
+    machineFinding('egress', { capabilities: withCapabilities(...has) }, { ...required, phoneHome })?.state
   t.alike([egress('off'), egress('prefer'), egress('require')], ['ok', 'warn', 'fail'])
   t.is(egress('require', 'netwatch-count'), 'warn')
-  t.is(of('snapshot', { capabilities: able('overlay-userns') })?.state, 'ok')
-  t.is(of('snapshot', { capabilities: able() })?.state, 'warn')
+  t.is(machineFinding('snapshot', { capabilities: withCapabilities('overlay-userns') })?.state, 'ok')
+  t.is(machineFinding('snapshot', { capabilities: withCapabilities() })?.state, 'warn')
 })
 
-test('isolation, limits, service, open files and the way back', (t) => {
-  t.ok(of('isolation', {}, { ...wants, user: null })?.text.startsWith('isolation: none'))
+test('isolation, limits, service, open files and rollback are checked', (t) => {
+  t.ok(machineFinding('isolation', {}, { ...required, user: null })?.text.startsWith('isolation: none'))
   const means = { ...good.means, isRoot: false }
-  t.is(of('isolation', { means })?.state, 'warn')
-  t.ok(of('limits', { isGrouped: false })?.text.includes('prlimit'))
+  t.is(machineFinding('isolation', { means })?.state, 'warn')
+  t.ok(machineFinding('limits', { isGrouped: false })?.text.includes('prlimit'))
   const bare = { ...good.means, prlimit: null }
-  t.is(of('limits', { isGrouped: false, means: bare })?.state, 'warn')
-  const unit = of('service', { systemd: { runs: true, unit: null } })
+  t.is(machineFinding('limits', { isGrouped: false, means: bare })?.state, 'warn')
+  const unit = machineFinding('service', { systemd: { runs: true, unit: null } })
   t.is(unit?.next, 'run: ota-node install')
-  const files = (openFiles: number | null) => of('open-files', { openFiles })?.state
+  const files = (openFiles: number | null) => machineFinding('open-files', { openFiles })?.state
   t.alike([files(null), files(4_096), files(1_024), files(256)], ['ok', 'ok', 'warn', 'fail'])
   const fault = { release: 'r'.repeat(52), fault: 'its folder is not there' }
-  t.is(of('way-back', { previous: fault })?.state, 'fail')
-  t.is(of('way-back', { previous: null })?.state, 'ok')
-  t.is(of('way-back', { running: null })?.state, 'ok')
+  t.is(machineFinding('way-back', { previous: fault })?.state, 'fail')
+  t.is(machineFinding('way-back', { previous: null })?.state, 'ok')
+  t.is(machineFinding('way-back', { running: null })?.state, 'ok')
 })
 
 const network = foundNetwork()
@@ -122,7 +122,7 @@ const status = {
   slot: null
 } as unknown as NodeStatus
 
-async function judged(t: { tmp(): Promise<string> }, change: Partial<NetworkFacts> = {}) {
+async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<NetworkFacts> = {}) {
   const file = join(await t.tmp(), 'x.toml')
   const { config } = await readConfig({ file, named: false, env: {}, flags: {} })
   const expiresMs = believed?.trust?.body.expiresMs ?? 0
@@ -130,20 +130,20 @@ async function judged(t: { tmp(): Promise<string> }, change: Partial<NetworkFact
   return judgeNetwork({ nowMs, status, ...feeds('reading'), believed, config, ...change })
 }
 
-test('a node that sees its network is ok; without a daemon it says what is left out', async (t) => {
+test('a connected node passes, and checks that need a daemon are omitted without one', async (t) => {
   const ok = 'daemon ok, clock ok, trust ok, freshness ok, feeds ok, peers ok, slot ok'
-  t.is(states(await judged(t)), ok)
-  t.is(states(await judged(t, { status: null })), 'daemon warn, clock ok, trust ok')
+  t.is(states(await networkFindings(t)), ok)
+  t.is(states(await networkFindings(t, { status: null })), 'daemon warn, clock ok, trust ok')
 })
 
-test('a trust is to be renewed sixty days before it ends, and a wrong clock is told', async (t) => {
+test('a trust that expires within sixty days and a wrong clock are reported', async (t) => {
   const state = async (id: string, change: Partial<NetworkFacts>) =>
-    (await judged(t, change)).find((one) => one.id === id)?.state
+    (await networkFindings(t, change)).find((finding) => finding.id === id)?.state
   const expiresMs = believed?.trust?.body.expiresMs ?? 0
   t.is(await state('trust', { nowMs: expiresMs - 59 * DAY }), 'fail')
   t.is(await state('trust', { nowMs: expiresMs + 1 }), 'fail')
   t.is(await state('trust', { believed: null }), 'warn')
-  t.is(await state('clock', { nowMs: 0 }), 'fail', 'before what was signed')
+  t.is(await state('clock', { nowMs: 0 }), 'fail', 'earlier than the trust')
   const skew = async (clockSkewMs: number | null) =>
     await state('clock', { status: { ...status, clockSkewMs } })
   t.alike(
@@ -152,9 +152,9 @@ test('a trust is to be renewed sixty days before it ends, and a wrong clock is t
   )
 })
 
-test('nobody connected, dead feeds, a doubled slot, an old daemon, a freeze: told', async (t) => {
+test('peer, mirror, version, freshness, feed and slot problems are reported', async (t) => {
   const state = async (id: string, change: object, more: Partial<NetworkFacts> = {}) =>
-    (await judged(t, { status: { ...status, ...change }, ...more })).find((one) => one.id === id)
+    (await networkFindings(t, { status: { ...status, ...change }, ...more })).find((finding) => finding.id === id)
   t.is((await state('peers', { peers: 0 }))?.state, 'fail')
   const dropped = { code: 'NO_PEERS', text: 'nobody answers there', untilMs: 0 }
   const served = { peers: 0, mirrors: [{ url: '/m', dropped: null }] }
@@ -169,10 +169,10 @@ test('nobody connected, dead feeds, a doubled slot, an old daemon, a freeze: tol
   )
   t.is((await state('daemon', { daemon: '0.0.1' }))?.state, 'warn')
   const self = { fault: null, running: { label: '0.0.1' } }
-  t.is((await state('daemon', { daemon: '0.0.1', self }))?.state, 'ok', 'its own network says so')
+  t.is((await state('daemon', { daemon: '0.0.1', self }))?.state, 'ok', 'self-updated')
   t.is((await state('daemon', { self: { ...self, fault: 'no slot' } }))?.state, 'warn')
-  const fresh = async (word: string) =>
-    (await state('freshness', { freshness: { state: word, ageMs: null } }))?.state
+  const fresh = async (value: string) =>
+    (await state('freshness', { freshness: { state: value, ageMs: null } }))?.state
   t.alike(
     [await fresh('none'), await fresh('stale'), await fresh('frozen')],
     ['ok', 'warn', 'fail']
@@ -184,7 +184,7 @@ test('nobody connected, dead feeds, a doubled slot, an old daemon, a freeze: tol
   t.is((await state('slot', slot('refused')))?.state, 'fail')
 })
 
-test('doctor looks at a real home without a daemon, ends with 1 if anything fails', async (t) => {
+test('doctor checks a real home without a daemon and exits with 1 on failure', async (t) => {
   const home = await t.tmp()
   await mkdir(join(home, 'daemon', 'keys'), { recursive: true })
   await chmod(home, 0o711)
@@ -206,7 +206,7 @@ test('doctor looks at a real home without a daemon, ends with 1 if anything fail
   const isOk = (name: string) => findings.some(({ id, state }) => id === name && state === 'ok')
   t.ok(isOk('addons') && isOk('packages'), 'the installation is checked')
   t.is(isOk('jail-node'), isOk('jail'), 'Node runs in the jail, if there is one')
-  t.ok(findings.length >= 13, `${findings.length} things were looked at`)
+  t.ok(findings.length >= 13, `${findings.length} checks ran`)
   const absent = await node(['doctor', '--home', join(home, 'none'), '--json'])
   t.is(absent.exit, 1)
 })

@@ -1,5 +1,5 @@
-// What becomes of a file's content: statements as from any peer, bytes only for what has its quorum
-// here, and where something goes wrong, nothing at all.
+// Tests bundle import: statements are validated as if from a peer, cores are stored only for
+// admitted releases, and a full disk changes nothing.
 import test, { type TestContext } from 'brittle'
 import { join } from 'node:path'
 import { MemoryDisk } from '../tools/memory-disk.ts'
@@ -29,7 +29,7 @@ import { codeOf } from '../tools/refusal.ts'
 const network = foundNetwork()
 const blocks = [noise(300, 1), noise(200, 2)]
 
-function carried(all: readonly Bytes[]): Carried {
+function makeCore(all: readonly Bytes[]): Carried {
   const hasher = new CoreHasher()
   for (const block of all) hasher.push(block)
   async function* each(): AsyncGenerator<Bytes> {
@@ -38,28 +38,28 @@ function carried(all: readonly Bytes[]): Carried {
   return { core: hasher.core(), blocks: each }
 }
 
-const tree = carried(blocks)
+const tree = makeCore(blocks)
 const artifact: Artifact = { ...makeArtifact(), tree: tree.core, patch: null }
 const body = makeRelease(network.id, { artifacts: [artifact] })
 
-interface Bench {
+interface Fixture {
   readonly shelf: Shelf
   readonly node: TestNode
   /** Keys of the cores that are stored, in hex. */
   readonly stored: Set<string>
-  /** Stored or believed, in order. */
+  /** Store operations and trust state changes, in order. */
   readonly deeds: string[]
 }
 
-/** A shelf whose store keeps what it is given in a set. */
-async function bench(t: TestContext, full: 'full' | 'empty' | 'breaks' = 'empty'): Promise<Bench> {
+/** Creates import dependencies with a fake store. */
+async function setUp(t: TestContext, diskState: 'full' | 'empty' | 'breaks' = 'empty'): Promise<Fixture> {
   const home = await t.tmp()
   const node = await bareNode(network, { disk: new MemoryDisk() })
   const stored = new Set<string>()
-  const deeds: string[] = []
-  node.authority.onChange(() => deeds.push('believed'))
-  const shelf: Shelf = {
-    disk: { ...disk, freeBytes: async () => await Promise.resolve(full === 'full' ? 1_000 : 1e12) },
+  const operations: string[] = []
+  node.authority.onChange(() => operations.push('believed'))
+  const deps: Shelf = {
+    disk: { ...disk, freeBytes: async () => await Promise.resolve(diskState === 'full' ? 1_000 : 1e12) },
     home,
     authority: node.authority,
     pool: { kept: () => [] },
@@ -69,14 +69,14 @@ async function bench(t: TestContext, full: 'full' | 'empty' | 'breaks' = 'empty'
         throw new Error('nothing is read')
       },
       buildTreeCore: async ({ core, blocks: all }) => {
-        if (full === 'breaks') throw new OtaError('NO_SPACE', 'the core store could not write')
+        if (diskState === 'breaks') throw new OtaError('NO_SPACE', 'the core store could not write')
         let count = 0
         for await (const _ of all()) count += 1
-        deeds.push(`stored ${count}`)
+        operations.push(`stored ${count}`)
         stored.add(toHex(core.key))
       },
       drop: async ({ key }) => {
-        deeds.push('dropped')
+        operations.push('dropped')
         stored.delete(toHex(key))
         await Promise.resolve()
       }
@@ -85,7 +85,7 @@ async function bench(t: TestContext, full: 'full' | 'empty' | 'breaks' = 'empty'
     hear: () => ({ answer: 'ignored', id: null, spread: 'none', ref: null }),
     versionOf: () => null
   }
-  return { shelf, node, stored, deeds }
+  return { shelf: deps, node, stored, deeds: operations }
 }
 
 interface Content {
@@ -94,78 +94,78 @@ interface Content {
   readonly evidence?: readonly Bytes[]
 }
 
-async function take({ shelf }: Bench, content: Content): Promise<ImportView> {
-  const file = join(shelf.home, 'file.bundle')
+async function importContent({ shelf: deps }: Fixture, content: Content): Promise<ImportView> {
+  const file = join(deps.home, 'file.bundle')
   const { statements, cores = [tree], evidence = [] } = content
-  const papers = [...statements.map(wire), ...evidence]
-  await writeBundle(disk, file, { network: network.id, papers, cores })
-  return await importBundle(shelf, { file, platform: 'linux-x64' })
+  const records = [...statements.map(wire), ...evidence]
+  await writeBundle(disk, file, { network: network.id, papers: records, cores })
+  return await importBundle(deps, { file, platform: 'linux-x64' })
 }
 
-test('the bytes are here before anybody hears of the release', async (t) => {
-  const it = await bench(t)
-  const view = await take(it, { statements: [network.first, signRelease(network.id, body)] })
+test('cores are stored before the release is announced', async (t) => {
+  const fixture = await setUp(t)
+  const view = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
   t.alike(view.statements, { new: 2, known: 0, refused: 0 })
   t.alike(view.cores, { new: 1, known: 0, left: 0 })
-  t.is(it.deeds[0], 'stored 2')
-  t.ok(it.deeds.includes('believed'))
-  const again = await take(it, { statements: [network.first, signRelease(network.id, body)] })
+  t.is(fixture.deeds[0], 'stored 2')
+  t.ok(fixture.deeds.includes('believed'))
+  const again = await importContent(fixture, { statements: [network.first, signRelease(network.id, body)] })
   t.alike(again.statements, { new: 0, known: 2, refused: 0 })
   t.alike(again.cores, { new: 0, known: 1, left: 0 })
 })
 
-test('a release short of its quorum brings no bytes, from a file as from a peer', async (t) => {
-  const it = await bench(t)
+test('cores of a release below its threshold are not stored', async (t) => {
+  const fixture = await setUp(t)
   const short = signRelease(network.id, body, [1])
-  t.is(await codeOf(take(it, { statements: [network.first, short] })), 'THRESHOLD_NOT_MET')
-  t.is(it.stored.size, 0)
-  t.is(it.node.authority.believed.releases.length, 0)
-  const whole = await take(it, { statements: [signRelease(network.id, body, [2])] })
-  t.is(whole.cores.left, 0, 'the second signature makes it whole, and its bytes with it')
-  t.is(it.node.authority.believed.releases.length, 1)
+  t.is(await codeOf(importContent(fixture, { statements: [network.first, short] })), 'THRESHOLD_NOT_MET')
+  t.is(fixture.stored.size, 0)
+  t.is(fixture.node.authority.believed.releases.length, 0)
+  const completed = await importContent(fixture, { statements: [signRelease(network.id, body, [2])] })
+  t.is(completed.cores.left, 0, 'the second signature admits the release and its core')
+  t.is(fixture.node.authority.believed.releases.length, 1)
 })
 
-test('bytes that no release here names are left where they are', async (t) => {
-  const it = await bench(t)
+test('cores that no release needs here are skipped', async (t) => {
+  const fixture = await setUp(t)
   const statements = [network.first, signRelease(network.id, body)]
-  const strange = carried([noise(99, 7)])
-  const view = await take(it, { statements, cores: [tree, strange] })
+  const unreferenced = makeCore([noise(99, 7)])
+  const view = await importContent(fixture, { statements, cores: [tree, unreferenced] })
   t.alike(view.cores, { new: 1, known: 0, left: 1 })
-  t.absent(it.stored.has(toHex(strange.core.key)))
-  const foreign = { ...artifact, platform: 'darwin-arm64' }
-  const other = makeRelease(network.id, { artifacts: [foreign], seq: 2 })
-  const elsewhere = await bench(t)
-  const mac = await take(elsewhere, { statements: [network.first, signRelease(network.id, other)] })
-  t.alike(mac.cores, { new: 0, known: 0, left: 1 }, 'another platform is not ours')
+  t.absent(fixture.stored.has(toHex(unreferenced.core.key)))
+  const macArtifact = { ...artifact, platform: 'darwin-arm64' }
+  const other = makeRelease(network.id, { artifacts: [macArtifact], seq: 2 })
+  const elsewhere = await setUp(t)
+  const mac = await importContent(elsewhere, { statements: [network.first, signRelease(network.id, other)] })
+  t.alike(mac.cores, { new: 0, known: 0, left: 1 }, 'other platforms are skipped')
 })
 
-test('a rotation in the file is walked before what was signed behind it', async (t) => {
-  const it = await bench(t)
+test('a trust rotation is applied before the statements that depend on it', async (t) => {
+  const fixture = await setUp(t)
   const t2 = makeTrust({ version: 2 })
   const second = signTrust(network.id, t2, [1, 2, 3])
   const head = { ...body.head, trustVersion: 2, trustId: idOfStatement(second) }
   const release = signRelease(network.id, { ...body, head })
-  const view = await take(it, { statements: [release, second, network.first] })
+  const view = await importContent(fixture, { statements: [release, second, network.first] })
   t.alike(view.statements.refused, 0)
-  t.is(it.node.authority.believed.trust?.body.version, 2)
-  t.is(it.stored.size, 1)
-  const alone = await bench(t)
-  t.is(await codeOf(take(alone, { statements: [release] })), 'TRUST_GAP', 'without its trust')
+  t.is(fixture.node.authority.believed.trust?.body.version, 2)
+  t.is(fixture.stored.size, 1)
+  const alone = await setUp(t)
+  t.is(await codeOf(importContent(alone, { statements: [release] })), 'TRUST_GAP', 'without its trust')
 })
 
-test('a disk that is full takes nothing, neither bytes nor statements', async (t) => {
-  for (const why of ['full', 'breaks'] as const) {
-    const it = await bench(t, why)
+test('on a full disk, neither cores nor statements are imported', async (t) => {
+  for (const diskState of ['full', 'breaks'] as const) {
+    const fixture = await setUp(t, diskState)
     const content = { statements: [network.first, signRelease(network.id, body)] }
-    t.is(await codeOf(take(it, content)), 'NO_SPACE')
-    t.alike([it.stored.size, it.deeds.length], [0, 0], why)
-    t.is(it.node.authority.believed.trust, null)
+    t.is(await codeOf(importContent(fixture, content)), 'NO_SPACE')
+    t.alike([fixture.stored.size, fixture.deeds.length], [0, 0], diskState)
+    t.is(fixture.node.authority.believed.trust, null)
   }
 })
 
-test('evidence that nobody can use is no failure', async (t) => {
-  const it = await bench(t)
+test('unusable evidence is ignored', async (t) => {
+  const fixture = await setUp(t)
   const statements = [network.first, signRelease(network.id, body)]
-  const view = await take(it, { statements, evidence: [new Uint8Array(120).fill(1)] })
+  const view = await importContent(fixture, { statements, evidence: [new Uint8Array(120).fill(1)] })
   t.is(view.evidence, 0)
 })

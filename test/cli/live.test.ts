@@ -1,5 +1,4 @@
-// A real daemon on loopback is asked everything an operator can ask, and its home is judged by
-// files alone, beside it and after it.
+// Queries a real daemon on loopback, then inspects its home after it has stopped.
 import { spawn } from 'node:child_process'
 import { once } from 'node:events'
 import { readFile, readdir } from 'node:fs/promises'
@@ -17,28 +16,28 @@ import { binPath } from '../tools/paths.ts'
 const bin = binPath('ota-node')
 const apps = 'fixtures/apps/good'
 
-/** `ota-node run` on a home that only knows the publisher; ends with the test. */
-function start(t: TestContext, home: string, world: World): () => Promise<void> {
-  const told = ['--network', world.join, '--peers', world.address, '--bootstrap', 'none']
-  const words = ['run', '--home', home, ...told, '--host', '127.0.0.1', '--level', 'auto']
-  const child = spawn(process.execPath, [bin, ...words], { stdio: 'ignore' })
+/** Starts `ota-node run` with the publisher as its only peer. Stopped at teardown. */
+function start(t: TestContext, home: string, publisher: World): () => Promise<void> {
+  const networkFlags = ['--network', publisher.join, '--peers', publisher.address, '--bootstrap', 'none']
+  const args = ['run', '--home', home, ...networkFlags, '--host', '127.0.0.1', '--level', 'auto']
+  const child = spawn(process.execPath, [bin, ...args], { stdio: 'ignore' })
   const stop = async (): Promise<void> => {
     if (child.exitCode !== null || child.signalCode !== null) return
-    const gone = once(child, 'close')
+    const closed = once(child, 'close')
     child.kill('SIGTERM')
-    await gone
+    await closed
   }
   t.teardown(stop, { order: 0 })
   return stop
 }
 
-/** Asks the daemon until it says so; a test that waits too long ends by its own time-out. */
-async function until(home: string, is: (status: StatusView) => boolean): Promise<void> {
+/** Polls the status until it matches. Relies on the test timeout. */
+async function until(home: string, matches: (status: StatusView) => boolean): Promise<void> {
   for (;;) {
     const socket = socketPath(join(home, 'run'), 'ctl.sock')
     const status = await callDaemon(socket, { method: 'GET', path: '/status' }).catch(() => null)
-    // Cast: a daemon of this build answers in this shape.
-    if (status !== null && is(status as StatusView)) return
+    // The daemon is from this build.
+    if (status !== null && matches(status as StatusView)) return
     await new Promise((resolve) => setTimeout(resolve, 100))
   }
 }
@@ -47,26 +46,26 @@ function dumpIn({ lines }: Said): TrustDump {
   return lines.find(({ tag }) => tag === 'trust')?.data as unknown as TrustDump
 }
 
-test('an operator asks a daemon, and its files without it', async (t) => {
-  const world = await World.found(t)
+test('queries work against a running daemon, and against its files once it stops', async (t) => {
+  const publisher = await World.found(t)
   const files: Record<string, string> = {}
   for (const name of await readdir(apps)) files[name] = await readFile(join(apps, name), 'utf8')
-  const release = await world.release(1, files)
+  const release = await publisher.release(1, files)
   const home = join(await t.tmp(), 'home')
-  const stop = start(t, home, world)
+  const stop = start(t, home, publisher)
   await until(home, ({ running }) => running?.label === '1.0.1')
-  const asked = async (...words: readonly string[]): Promise<Said> =>
-    await node([...words, '--home', home, '--json'])
+  const query = async (...args: readonly string[]): Promise<Said> =>
+    await node([...args, '--home', home, '--json'])
 
-  const status = await asked('status')
+  const status = await query('status')
   t.is(status.exit, 0, status.stderr)
   t.alike(status.final?.data['freshness'], { state: 'none', ageMs: null, claim: null })
   t.is(status.final?.data['slot'], null, 'no invite, no slot')
-  const person = await node(['status', '--home', home])
-  t.ok(/^freshness +none: /m.test(person.stdout))
-  t.ok(/^trust +1, expires .* 36[34] days left$/m.test(person.stdout))
+  const textStatus = await node(['status', '--home', home])
+  t.ok(/^freshness +none: /m.test(textStatus.stdout))
+  t.ok(/^trust +1, expires .* 36[34] days left$/m.test(textStatus.stdout))
 
-  const none = await asked('check')
+  const none = await query('check')
   t.alike([none.exit, none.final?.code], [4, 'NOTHING_TO_DO'])
 
   const why = await node(['why', release.name.slice(0, 8), '--long', '--home', home])
@@ -76,26 +75,26 @@ test('an operator asks a daemon, and its files without it', async (t) => {
   t.ok(/^ {2}ok {2}seed {2}[0-9a-f]{64}$/m.test(why.stdout))
   t.ok(/^ {2}ok {2}place [0-9a-f]{16} {2}of node [a-z0-9]{52}$/m.test(why.stdout))
 
-  const live = dumpIn(await asked('trust'))
+  const live = dumpIn(await query('trust'))
   t.is(live.source, 'daemon')
   t.is(live.channels[0]?.releases[0]?.release, release.name)
   t.is(live.feeds[0]?.state, 'reading')
 
-  t.is((await asked('hold')).exit, 0)
-  const held = await asked('status')
+  t.is((await query('hold')).exit, 0)
+  const held = await query('status')
   t.alike([held.exit, held.final?.code], [17, 'HELD'])
-  const second = await world.release(2, { ...files, 'note.txt': 'two' })
-  const fresh = await asked('check')
+  const second = await publisher.release(2, { ...files, 'note.txt': 'two' })
+  const fresh = await query('check')
   t.is(fresh.exit, 0, fresh.stderr)
-  t.is(fresh.final?.data['newest'], second.name, 'held or not, it is told what there is')
+  t.is(fresh.final?.data['newest'], second.name, 'a held node still reports new releases')
 
   await stop()
-  const dump = dumpIn(await asked('trust'))
+  const dump = dumpIn(await query('trust'))
   t.is(dump.source, 'files')
-  t.is(dump.network.id, toName(world.network.id))
+  t.is(dump.network.id, toName(publisher.network.id))
   t.is(dump.feeds[0]?.state, 'unknown')
-  const judged = await node(['verify', home, '--json'])
-  t.is(judged.exit, 0, 'all that lies there holds')
+  const verified = await node(['verify', home, '--json'])
+  t.is(verified.exit, 0, 'the whole home verifies')
   const tree = await node(['verify', join(home, 'versions', release.name), '--json'])
   t.is(tree.exit, 0, tree.stderr)
 })

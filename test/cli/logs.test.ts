@@ -1,3 +1,4 @@
+/** Tests `ota-node logs`. */
 import { EventEmitter, once } from 'node:events'
 import { writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -11,8 +12,8 @@ function logs(home: string, ...flags: string[]) {
   const stop = new AbortController()
   const events = new EventEmitter()
   let text = ''
-  const write = (more: string): void => {
-    text += more
+  const write = (chunk: string): void => {
+    text += chunk
     events.emit('write')
   }
   const ended = runProgram(nodeProgram(), {
@@ -33,7 +34,7 @@ async function rotatingLog(t: TestContext) {
   const home = await t.tmp()
   const log = new OutputLog(join(home, 'log'), 'app', { fileBytesMax: 6, filesKept: 3 })
   t.teardown(() => log.close())
-  return { home, write: (...parts: string[]) => parts.forEach((one) => log.write(fromText(one))) }
+  return { home, write: (...parts: string[]) => parts.forEach((part) => log.write(fromText(part))) }
 }
 
 test('logs prints the last lines of all rotated files', async (t) => {

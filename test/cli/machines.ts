@@ -1,4 +1,4 @@
-// One signer and machines that reach nobody: whatever they get is a file.
+// A publisher and nodes with no peers, which exchange releases as files.
 import type { TestContext } from 'brittle'
 import { cpSync, readFileSync, rmSync, writeFileSync } from 'node:fs'
 import { mkdtemp } from 'node:fs/promises'
@@ -15,53 +15,53 @@ import { repoRoot } from '../tools/paths.ts'
 import { reservePort } from '../tools/ports.ts'
 import { signalGroup } from '../../lib/host/signal-group.ts'
 
-/** One signer, a network of nodes that need no invite, an app that answers with its label. */
+/** A single signer of an open network. Releases an app that responds with its label. */
 export class World {
   readonly desk: InsideDesk
   readonly told: string
-  /** A plan in place of the preset for the size of the network. */
+  /** Overrides the default rollout plan. */
   plan: object | null = null
 
-  private constructor(desk: InsideDesk, told: string) {
-    this.desk = desk
-    this.told = told
+  private constructor(signers: InsideDesk, joinString: string) {
+    this.desk = signers
+    this.told = joinString
   }
 
   static async found(folder: string): Promise<World> {
-    const desk = new InsideDesk(folder)
-    return new World(desk, await desk.found(['a'], '--open'))
+    const signers = new InsideDesk(folder)
+    return new World(signers, await signers.found(['a'], '--open'))
   }
 
-  /** The id of a release that is committed, with patches from those before. */
+  /** Commits a version of the fixture app and returns the release id. */
   async release(label: string): Promise<string> {
-    const { desk } = this
+    const { desk: signers } = this
     const app = join(repoRoot, 'fixtures', 'apps', 'good')
-    const folder = desk.file(`build-${label}`)
+    const folder = signers.file(`build-${label}`)
     cpSync(app, folder, { recursive: true })
-    const given = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
+    const otaJson = JSON.parse(readFileSync(join(app, 'ota.json'), 'utf8')) as object
     const start = ['node', 'server.js', '${PORT}', label]
-    writeFileSync(join(folder, 'ota.json'), JSON.stringify({ ...given, version: label, start }))
+    writeFileSync(join(folder, 'ota.json'), JSON.stringify({ ...otaJson, version: label, start }))
     const name = `r${label}`
     return await this.commit(name, folder)
   }
 
-  /** The id of a release of this tree, perhaps with the source it is said to come from. */
+  /** Commits a folder, optionally with a source pack, and returns the release id. */
   async commit(name: string, folder: string, source: string | null = null): Promise<string> {
-    const { desk } = this
-    await desk.must('a', 'pack', folder, '-o', `file:${name}.pack`)
+    const { desk: signers } = this
+    await signers.must('a', 'pack', folder, '-o', `file:${name}.pack`)
     const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
     const sources = source === null ? [] : [source]
-    const plan = this.plan === null ? [] : ['--plan', desk.file('plan.json')]
-    if (this.plan !== null) writeFileSync(desk.file('plan.json'), JSON.stringify(this.plan))
-    const words = [`file:${name}.pack`, ...sources, ...kind, ...plan]
-    const { release } = await desk.must('a', 'propose', ...words)
-    const answers = await desk.sign(name, 'a')
-    await desk.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
+    const plan = this.plan === null ? [] : ['--plan', signers.file('plan.json')]
+    if (this.plan !== null) writeFileSync(signers.file('plan.json'), JSON.stringify(this.plan))
+    const args = [`file:${name}.pack`, ...sources, ...kind, ...plan]
+    const { release } = await signers.must('a', 'propose', ...args)
+    const answers = await signers.sign(name, 'a')
+    await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
     return String(release)
   }
 }
 
-/** The home of a node that looks for nobody. */
+/** A node with peer discovery disabled. */
 export class Machine {
   readonly home: string
 
@@ -71,18 +71,18 @@ export class Machine {
 
   static async lay(
     t: TestContext,
-    told: string,
+    joinString: string,
     {
       mirrors = [],
       more = [],
       app = []
     }: Partial<Record<'mirrors' | 'more' | 'app', string[]>> = {}
   ): Promise<Machine> {
-    // Short: the sockets of the launcher have names of their own.
+    // Keep the path short enough for Unix socket addresses.
     const home = await mkdtemp(join(tmpdir(), 'upswell-file-'))
     const machine = new Machine(home)
     const lines = [
-      `network = "${told}"`,
+      `network = "${joinString}"`,
       '[app]',
       `listen = ["http=tcp:127.0.0.1:${await reservePort()}"]`,
       ...app
@@ -104,7 +104,7 @@ export class Machine {
     return await this.at(this.home, ...argv)
   }
 
-  /** The same for another home. */
+  /** Runs an `ota-node` command against the given home. */
   async at(home: string, ...argv: readonly string[]): Promise<Said> {
     return await node([...argv, '--home', home, '--json'])
   }
@@ -128,11 +128,11 @@ export class Machine {
     }
   }
 
-  /** Waits until it is so; the test's own time limit is the end of it. */
-  async until(holds: (status: NodeStatus) => boolean): Promise<NodeStatus> {
+  /** Polls the status until it matches. Relies on the test timeout. */
+  async until(matches: (status: NodeStatus) => boolean): Promise<NodeStatus> {
     for (;;) {
       const status = await this.status()
-      if (status !== null && holds(status)) return status
+      if (status !== null && matches(status)) return status
       await new Promise((resolve) => setTimeout(resolve, 100))
     }
   }

@@ -1,5 +1,5 @@
-// The page for operators: every command on it is run, in its order, against a real conductor behind
-// a real control socket, and says what the page shows. `…` on the page stands for anything.
+// Runs each command in docs/operate.md against a real node and control socket, and compares the
+// output. `…` on the page is a wildcard.
 import { readFile, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -15,17 +15,17 @@ import { isShown } from '../docs/page.ts'
 import { node } from './operator.ts'
 import { network, second, served } from './served.ts'
 
-interface Shown {
+interface Command {
   readonly command: string
   readonly expected: string
 }
 
-interface Later {
+interface Delay {
   readonly laterMs: number
 }
 
-/** What the page shows: commands with their answers, and time that passes between them. */
-type Part = Shown | Later | { readonly config: string }
+/** A command with its output, a delay, or a config example. */
+type Part = Command | Delay | { readonly config: string }
 
 function readPage(text: string): readonly Part[] {
   const parts = text.matchAll(
@@ -36,34 +36,34 @@ function readPage(text: string): readonly Part[] {
     if (block === undefined) return [{ laterMs: Number(count) * (unit === 'h' ? HOUR : MINUTE) }]
     return block
       .split(/^\$ /m)
-      .filter((one) => one !== '')
-      .map((one): Shown => {
-        const end = one.indexOf('\n')
-        return { command: one.slice(0, end), expected: one.slice(end + 1) }
+      .filter((entry) => entry !== '')
+      .map((entry): Command => {
+        const end = entry.indexOf('\n')
+        return { command: entry.slice(0, end), expected: entry.slice(end + 1) }
       })
   })
 }
 
-async function said(command: string, home: string): Promise<string> {
-  const [program, ...words] = splitCommand(command)
+async function runCommand(command: string, home: string): Promise<string> {
+  const [program, ...args] = splitCommand(command)
   if (program !== 'ota-node') throw new Error(`the page runs ${program}`)
   const env = { XDG_STATE_HOME: home, XDG_CONFIG_HOME: home }
-  const { stdout, stderr } = await node([...words, '--home', home], env)
+  const { stdout, stderr } = await node([...args, '--home', home], env)
   return (stdout + stderr).replaceAll(home, '/srv/demo')
 }
 
-test('every command of the page for operators says what the page shows', async (t) => {
+test('the commands in docs/operate.md give the documented output', async (t) => {
   const home = await t.tmp()
   const box = await served(t, home)
-  const join0 = formatJoin(network.id, { version: 1, id: network.id })
-  await writeFile(join(home, 'ota-node.toml'), `network = "${join0}"\n`)
+  const joinString = formatJoin(network.id, { version: 1, id: network.id })
+  await writeFile(join(home, 'ota-node.toml'), `network = "${joinString}"\n`)
   const parts = readPage(await readFile('docs/operate.md', 'utf8'))
-  let run = 0
+  let count = 0
   for (const part of parts) {
     if ('laterMs' in part) await box.run(part.laterMs)
     else if ('config' in part) {
       const file = join(home, 'shown.toml')
-      await writeFile(file, part.config.replace('JOIN', join0))
+      await writeFile(file, part.config.replace('JOIN', joinString))
       await readConfig({ file, named: true, env: {}, flags: {} })
     } else {
       const lines = box.machine.lines.map((line, at) => encodeJournalLine(line, at + 1, testNowMs))
@@ -72,13 +72,13 @@ test('every command of the page for operators says what the page shows', async (
       const command = part.command
         .replace('RUNNING', running?.release.slice(0, 8) ?? '')
         .replace('NEXT', toName(idOfStatement(second)).slice(0, 8))
-      const answer = await said(command, home)
-      const ok = isShown(answer, part.expected)
-      if (!ok) t.comment(`${part.command} says:\n${answer}`)
+      const output = await runCommand(command, home)
+      const ok = isShown(output, part.expected)
+      if (!ok) t.comment(`${part.command} says:\n${output}`)
       t.ok(ok, part.command)
-      run += 1
+      count += 1
       await box.run(1_000)
     }
   }
-  t.ok(run >= 20, `${run} commands were run`)
+  t.ok(count >= 20, `${count} commands were run`)
 })

@@ -1,3 +1,4 @@
+/** Runs `ota-node` commands in the test process. */
 import { runProgram } from '../../lib/cli/frame/program.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
 
@@ -10,7 +11,7 @@ export interface Line {
   readonly data: Readonly<Record<string, unknown>>
 }
 
-/** What one call of `ota-node` said, in this process. */
+/** The result of one command. */
 export interface Said {
   readonly exit: number
   readonly stdout: string
@@ -22,7 +23,7 @@ export interface Said {
 
 const noop = (): void => undefined
 
-/** Runs a command of `ota-node` in this process; `env` is all it sees of the environment. */
+/** Runs a command with `env` as its entire environment. */
 export async function node(
   argv: readonly string[],
   env: Readonly<Record<string, string>> = {

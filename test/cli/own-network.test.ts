@@ -1,4 +1,4 @@
-// The daemon is an app of its own network: real launchers and daemons, and an app that runs on.
+// Tests daemon self-update with real processes while the app keeps running.
 import test, { type TestContext } from 'brittle'
 import { appendFileSync, chmodSync, mkdirSync, readFileSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -12,34 +12,34 @@ stretchLess()
 
 const program = JSON.stringify(binPath('ota-node'))
 
-/** This very program, begun by a script of its own. */
+/** A daemon release that loads the current build. */
 const good = `await import(${program})\n`
 const crashing = 'process.exitCode = 7\n'
 
-/** A node whose daemon follows a network of its own, beside that of the app. */
-class Stage {
+/** A node that follows a self-update network as well as its app's network. */
+class SelfUpdateFixture {
   readonly machine: Machine
   readonly own: World
   readonly self: string
 
-  private constructor(machine: Machine, own: World) {
+  private constructor(machine: Machine, publisher: World) {
     this.machine = machine
-    this.own = own
+    this.own = publisher
     this.self = join(machine.home, 'self')
   }
 
-  /** The app runs and is idle. */
-  static async lay(t: TestContext): Promise<Stage> {
+  /** Creates both networks and imports the app's first release. */
+  static async lay(t: TestContext): Promise<SelfUpdateFixture> {
     const folder = await t.tmp()
     for (const name of ['app', 'own']) mkdirSync(join(folder, name))
     const app = await World.found(join(folder, 'app'))
-    const own = await World.found(join(folder, 'own'))
-    own.plan = plan
-    const more = ['[self]', `network = "${own.told}"`]
-    const stage = new Stage(await Machine.lay(t, app.told, { more }), own)
+    const publisher = await World.found(join(folder, 'own'))
+    publisher.plan = plan
+    const more = ['[self]', `network = "${publisher.told}"`]
+    const fixture = new SelfUpdateFixture(await Machine.lay(t, app.told, { more }), publisher)
     await app.release('1.0.0')
-    await stage.carry(app, stage.machine.home)
-    return stage
+    await fixture.carry(app, fixture.machine.home)
+    return fixture
   }
 
   async carry({ desk }: World, home: string): Promise<void> {
@@ -48,7 +48,7 @@ class Stage {
     if (exit !== 0) throw new Error(`import: ${stderr}`)
   }
 
-  /** The id of a release of the daemon, which the node hears of. */
+  /** Publishes and imports a daemon release, and returns its id. */
   async release(label: string, script: string | null): Promise<string> {
     const folder = this.own.desk.file(`daemon-${label}`)
     mkdirSync(folder)
@@ -64,20 +64,20 @@ class Stage {
     }
     writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
     const release = await this.own.commit(`d${label}`, folder)
-    // The next one does not wait until this one's rollout has found its end.
+    // Let the next release supersede this one instead of queuing.
     this.own.plan = { ...plan, supersedes: release }
     await this.carry(this.own, this.self)
     return release
   }
 
-  /** Waits for what `status` of the node says of its daemon. */
-  async until(holds: (self: NonNullable<NodeStatus['self']>) => boolean): Promise<NodeStatus> {
-    // The daemon is ours and of this very build.
-    const seen = await this.machine.until((status) => {
+  /** Waits until the self-update status is idle and matches. */
+  async until(matches: (self: NonNullable<NodeStatus['self']>) => boolean): Promise<NodeStatus> {
+    // The daemon is from this build.
+    const matched = await this.machine.until((status) => {
       const { self } = status as unknown as NodeStatus
-      return self !== null && self !== undefined && self.state === 'idle' && holds(self)
+      return self !== null && self !== undefined && self.state === 'idle' && matches(self)
     })
-    return seen as unknown as NodeStatus
+    return matched as unknown as NodeStatus
   }
 
   events(): readonly Readonly<Record<string, unknown>>[] {
@@ -89,26 +89,26 @@ class Stage {
 }
 
 test(
-  'a daemon from its own network takes over, and one that fails makes place again (S110)',
+  'the daemon updates itself and rolls back a failing update (S110)',
   {
     timeout: 300_000
   },
   async (t) => {
-    const stage = await Stage.lay(t)
-    const { machine } = stage
+    const fixture = await SelfUpdateFixture.lay(t)
+    const { machine } = fixture
     let launcher = machine.run(t)
     await machine.until(({ running, state }) => running !== null && state === 'idle')
-    const first = await stage.until(({ network, running }) => network === null && running === null)
+    const first = await fixture.until(({ network, running }) => network === null && running === null)
     const isUntouched = (now: NodeStatus): boolean =>
       now.app?.pid === first.app?.pid && now.pids.launcher === first.pids.launcher
 
-    const nine = await stage.release('9.0.0', good)
-    const upgraded = await stage.until(({ running }) => running?.release === nine)
+    const goodRelease = await fixture.release('9.0.0', good)
+    const upgraded = await fixture.until(({ running }) => running?.release === goodRelease)
     t.ok(isUntouched(upgraded), 'the app and the launcher are the same processes')
     t.not(upgraded.pids.daemon, first.pids.daemon)
 
-    const empty = await stage.release('9.1.0', null)
-    const refused = await stage.until(({ quarantine }) => quarantine.length === 1)
+    const empty = await fixture.release('9.1.0', null)
+    const refused = await fixture.until(({ quarantine }) => quarantine.length === 1)
     t.alike(refused.self?.quarantine[0], {
       release: empty,
       why: 'own',
@@ -116,28 +116,28 @@ test(
       reason: 'tree-rule',
       retryMs: null
     })
-    t.is(refused.pids.daemon, upgraded.pids.daemon, 'nothing was ended for it')
+    t.is(refused.pids.daemon, upgraded.pids.daemon, 'the daemon was not restarted')
 
-    const bad = await stage.release('9.2.0', crashing)
+    const bad = await fixture.release('9.2.0', crashing)
     const isBad = ({ release }: { readonly release: string }): boolean => release === bad
-    const back = await stage.until(({ quarantine }) => quarantine.some(isBad))
-    t.is(back.self?.quarantine.find(isBad)?.code, 'CRASH_LOOP')
-    t.is(back.self?.running?.release, nine, 'the one before has its place again')
-    t.ok(isUntouched(back))
+    const rolledBack = await fixture.until(({ quarantine }) => quarantine.some(isBad))
+    t.is(rolledBack.self?.quarantine.find(isBad)?.code, 'CRASH_LOOP')
+    t.is(rolledBack.self?.running?.release, goodRelease, 'the previous daemon is restored')
+    t.ok(isUntouched(rolledBack))
 
     await launcher.stop()
-    const script = join(stage.self, 'versions', nine, 'daemon.mjs')
+    const script = join(fixture.self, 'versions', goodRelease, 'daemon.mjs')
     chmodSync(script, 0o644)
     appendFileSync(script, '// a byte too many\n')
     launcher = machine.run(t)
     const installed = await machine.until(({ app }) => app !== null && app.pid !== null)
     t.ok(installed.running !== null, 'the installed daemon runs the app')
-    const left = stage
+    const left = fixture
       .events()
       .filter(({ event }) => event === 'own-daemon-left')
       .at(-1)
     t.is(left?.['why'], 'damaged')
-    t.is(left?.['release'], nine)
+    t.is(left?.['release'], goodRelease)
     await launcher.stop()
   }
 )

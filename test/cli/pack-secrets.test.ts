@@ -1,3 +1,4 @@
+/** Tests secret warnings and file exclusion in `ota-publish pack`. */
 import { generateKeyPairSync } from 'node:crypto'
 import { cpSync, mkdirSync, symlinkSync, writeFileSync } from 'node:fs'
 import { execFileSync } from 'node:child_process'
@@ -16,18 +17,18 @@ async function project(
   t: TestContext,
   files: Record<string, string | Buffer>
 ): Promise<InsideDesk> {
-  const desk = new InsideDesk(await t.tmp())
-  desk.layBuild('build', '1.0.0')
+  const signers = new InsideDesk(await t.tmp())
+  signers.layBuild('build', '1.0.0')
   for (const [name, content] of Object.entries(files)) {
-    mkdirSync(dirname(desk.file(`build/${name}`)), { recursive: true })
-    writeFileSync(desk.file(`build/${name}`), content)
+    mkdirSync(dirname(signers.file(`build/${name}`)), { recursive: true })
+    writeFileSync(signers.file(`build/${name}`), content)
   }
-  return desk
+  return signers
 }
 
 test('pack, review and sign name possible secrets without printing them', async (t) => {
   const key = generateKeyPairSync('ed25519').privateKey.export({ type: 'pkcs8', format: 'pem' })
-  const desk = await project(t, {
+  const signers = await project(t, {
     '.env': 'PASSWORD=not-printed',
     '.env.example': 'PASSWORD=',
     '.git/HEAD': 'x',
@@ -39,14 +40,14 @@ test('pack, review and sign name possible secrets without printing them', async 
     'tls/cert.pem': '-----BEGIN CERTIFICATE-----\nAAAA',
     'tls/server.pem': key
   })
-  await desk.found(['a', 'b', 'c'])
+  await signers.found(['a', 'b', 'c'])
   const sign = ['sign', 'file:r.req', '--key', 'a', '-o', 'file:r.sig', '-y']
-  const packed = await desk.run('a', ...pack, '--no-patches', '--quiet')
-  await desk.must('a', ...propose)
+  const packed = await signers.run('a', ...pack, '--no-patches', '--quiet')
+  await signers.must('a', ...propose)
   for (const { exit, stdout, stderr } of [
     packed,
-    await desk.run('a', 'review', 'file:r.req'),
-    await desk.run('a', ...sign)
+    await signers.run('a', 'review', 'file:r.req'),
+    await signers.run('a', ...sign)
   ]) {
     t.is(exit, 0)
     t.ok(stderr.includes('POSSIBLE SECRETS'))
@@ -62,29 +63,29 @@ test(
   'exclusions hold through signing, commit and the next patch',
   { timeout: 120_000 },
   async (t) => {
-    const desk = await project(t, {
+    const signers = await project(t, {
       '.otaignore': '.git/\n*.log\n!keep.log\n',
       '.git/HEAD': 'x',
       '.env': 'A=b',
       'logs/a.log': 'x',
       'keep.log': 'x'
     })
-    symlinkSync('/absolute', desk.file('build/link.log'))
-    await desk.found(['a', 'b', 'c'])
+    symlinkSync('/absolute', signers.file('build/link.log'))
+    await signers.found(['a', 'b', 'c'])
     const exclude = ['--exclude', './.env']
-    const { excluded, secrets } = await desk.must('a', ...pack, ...exclude)
+    const { excluded, secrets } = await signers.must('a', ...pack, ...exclude)
     t.alike(excluded, ['.env', '.git', 'link.log', 'logs/a.log'])
     t.alike(secrets, [])
-    await desk.must('a', ...propose)
+    await signers.must('a', ...propose)
     const review = ['review', 'file:r.req', '--build', 'file:build']
-    t.ok(errorOf(await desk.run('b', ...review)).startsWith('digest of'))
-    const { stdout } = await desk.run('b', ...review, ...exclude)
+    t.ok(errorOf(await signers.run('b', ...review)).startsWith('digest of'))
+    const { stdout } = await signers.run('b', ...review, ...exclude)
     t.ok(stdout.includes('+ keep.log') && !stdout.includes('.env'))
-    writeFileSync(desk.file('build/.git/HEAD'), 'changed after pack')
-    await desk.must('a', 'commit', 'file:r.req', ...(await desk.sign('r', 'a', 'b')), '--alone')
-    cpSync(desk.file('build'), desk.file('next'), { recursive: true, verbatimSymlinks: true })
-    desk.layBuild('next', '2.0.0')
-    const { updates } = await desk.must('a', 'pack', 'file:next', '-o', 'file:n.pack', ...exclude)
+    writeFileSync(signers.file('build/.git/HEAD'), 'changed after pack')
+    await signers.must('a', 'commit', 'file:r.req', ...(await signers.sign('r', 'a', 'b')), '--alone')
+    cpSync(signers.file('build'), signers.file('next'), { recursive: true, verbatimSymlinks: true })
+    signers.layBuild('next', '2.0.0')
+    const { updates } = await signers.must('a', 'pack', 'file:next', '-o', 'file:n.pack', ...exclude)
     t.ok(Array.isArray(updates) && updates.length === 1)
   }
 )
@@ -95,24 +96,24 @@ test('.otaignore is read however an editor saved it', async (t) => {
     '# note\r  .env\t\r',
     Buffer.from('\ufeff.env', 'utf16le')
   ]) {
-    const desk = await project(t, { '.otaignore': text, '.env': 'A=b' })
-    t.alike((await desk.must('a', ...pack, '--no-patches'))['excluded'], ['.env'])
+    const signers = await project(t, { '.otaignore': text, '.env': 'A=b' })
+    t.alike((await signers.must('a', ...pack, '--no-patches'))['excluded'], ['.env'])
   }
 })
 
 test('pack refuses to exclude ota.json or to guess an encoding', async (t) => {
-  const desk = await project(t, { '.otaignore': '*.json' })
-  t.is(errorOf(await desk.run('a', ...pack)), 'ota.json is excluded, but nodes need it')
-  writeFileSync(desk.file('build/.otaignore'), Buffer.from('a\nclé\n', 'latin1'))
-  t.is(errorOf(await desk.run('a', ...pack)), '.otaignore, line 2: is not UTF-8')
+  const signers = await project(t, { '.otaignore': '*.json' })
+  t.is(errorOf(await signers.run('a', ...pack)), 'ota.json is excluded, but nodes need it')
+  writeFileSync(signers.file('build/.otaignore'), Buffer.from('a\nclé\n', 'latin1'))
+  t.is(errorOf(await signers.run('a', ...pack)), '.otaignore, line 2: is not UTF-8')
 })
 
 test('a source bundle omits excluded paths', async (t) => {
-  const desk = await project(t, { '.env': 'A=b', 'keys/a': 'x' })
-  const [file, clone] = [desk.file('bundle'), desk.file('clone')]
+  const signers = await project(t, { '.env': 'A=b', 'keys/a': 'x' })
+  const [file, clone] = [signers.file('bundle'), signers.file('clone')]
   await makeBundle(
-    { tag: 'folder', folder: desk.file('build') },
-    { file, scratch: desk.file('scratch'), excluded: ['.env', '.git', 'keys'] }
+    { tag: 'folder', folder: signers.file('build') },
+    { file, scratch: signers.file('scratch'), excluded: ['.env', '.git', 'keys'] }
   )
   execFileSync('git', ['clone', file, clone], { stdio: 'ignore' })
   t.is(String(execFileSync('git', ['-C', clone, 'ls-files'])), 'main.js\nota.json\n')

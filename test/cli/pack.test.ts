@@ -1,4 +1,4 @@
-// What `pack` refuses, what it warns of, and that it can be stopped.
+// Tests `ota-publish pack`: invalid trees, warnings and interruption.
 import test from 'brittle'
 import { execFileSync, spawn } from 'node:child_process'
 import { once } from 'node:events'
@@ -23,19 +23,19 @@ stretchLess()
 
 const bin = binPath('ota-publish')
 
-/** One entry too many in a tree that is good without it, and what the refusal must name. */
-interface Hostile {
+/** A change that makes a tree invalid, and the path the error must mention. */
+interface InvalidCase {
   readonly what: string
   readonly names: string
   readonly lay: (folder: string) => void
   readonly platform?: string
 }
 
-function file(name: string): Pick<Hostile, 'names' | 'lay'> {
+function file(name: string): Pick<InvalidCase, 'names' | 'lay'> {
   return { names: name, lay: (folder) => writeFileSync(join(folder, name), 'x') }
 }
 
-function twins(...names: readonly string[]): Pick<Hostile, 'names' | 'lay'> {
+function colliding(...names: readonly string[]): Pick<InvalidCase, 'names' | 'lay'> {
   return {
     names: names[0] ?? '',
     lay: (folder) => {
@@ -47,36 +47,36 @@ function twins(...names: readonly string[]): Pick<Hostile, 'names' | 'lay'> {
   }
 }
 
-function starts(program: string): Pick<Hostile, 'names' | 'lay'> {
-  const about = { ota: 1, name: 'relay', start: [program], state: { class: 'none' } }
+function starts(program: string): Pick<InvalidCase, 'names' | 'lay'> {
+  const otaJson = { ota: 1, name: 'relay', start: [program], state: { class: 'none' } }
   return {
     names: program,
-    lay: (folder) => writeFileSync(join(folder, 'ota.json'), JSON.stringify(about))
+    lay: (folder) => writeFileSync(join(folder, 'ota.json'), JSON.stringify(otaJson))
   }
 }
 
-function linkTo(target: string): Pick<Hostile, 'names' | 'lay'> {
+function linkTo(target: string): Pick<InvalidCase, 'names' | 'lay'> {
   return { names: 'cur', lay: (folder) => symlinkSync(target, join(folder, 'cur')) }
 }
 
 const long = 'd'.repeat(200)
-const hostile: readonly Hostile[] = [
+const invalidCases: readonly InvalidCase[] = [
   { what: 'a backslash', ...file('a\\b') },
   { what: 'a colon', ...file('c:evil') },
   { what: 'a control character', ...file('a\u0007b') },
   { what: 'a C1 control character', ...file('a\u0085b') },
   { what: 'a part that ends in a dot', ...file('a.') },
   { what: 'a part that ends in a space', ...file('a ') },
-  { what: 'a device of Windows', ...file('aux') },
-  { what: 'a device of Windows with an extension', ...file('NUL.txt') },
+  { what: 'a Windows device name', ...file('aux') },
+  { what: 'a Windows device name with an extension', ...file('NUL.txt') },
   { what: 'a name in normal form D', ...file('e\u0301') },
-  { what: 'twins by case', ...twins('Readme', 'readme') },
-  { what: 'twins by the sharp s', ...twins('stra\u00dfe', 'STRASSE') },
-  { what: 'folders that are twins', ...twins('Lib/a', 'lib/b'), names: 'Lib' },
+  { what: 'names that differ only by case', ...colliding('Readme', 'readme') },
+  { what: 'names that collide after case folding', ...colliding('stra\u00dfe', 'STRASSE') },
+  { what: 'folders that differ only by case', ...colliding('Lib/a', 'lib/b'), names: 'Lib' },
   { what: 'a link out of the tree', ...linkTo('../outside') },
   { what: 'an absolute link', ...linkTo('/etc/passwd') },
   { what: 'a link to the top', ...linkTo('.') },
-  { what: 'a link to nothing', ...linkTo('nothing') },
+  { what: 'a dangling link', ...linkTo('nothing') },
   { what: 'a link to itself', ...linkTo('cur') },
   {
     what: 'a link through a link',
@@ -126,16 +126,16 @@ const hostile: readonly Hostile[] = [
       writeFileSync(join(deep, 'x'), 'x')
     }
   },
-  { what: 'what Windows refuses', ...file('a?b'), platform: 'win32-x64' },
+  { what: 'a character that Windows forbids', ...file('a?b'), platform: 'win32-x64' },
   {
-    what: 'a name that is no text',
+    what: 'a name that is not UTF-8',
     names: 'a\ufffd',
     lay: (folder) => writeFileSync(Buffer.concat([Buffer.from(`${folder}/a`), Buffer.of(0xff)]), '')
   },
-  { what: 'a start line in one word', ...starts('node main.js') },
+  { what: 'an unsplit start command', ...starts('node main.js') },
   { what: 'a program that was not built', ...starts('bin/relay') },
   {
-    what: 'a program that lost its right to run',
+    what: 'a non-executable program',
     names: './relay',
     lay: (folder) => {
       starts('./relay').lay(folder)
@@ -153,43 +153,43 @@ const hostile: readonly Hostile[] = [
 ]
 
 test('S33 pack refuses every hostile name and type with its path', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  for (const [index, { what, names, lay, platform }] of hostile.entries()) {
+  const signers = new InsideDesk(await t.tmp())
+  for (const [index, { what, names, lay, platform }] of invalidCases.entries()) {
     const name = `build-${index}`
-    desk.layBuild(name, '1.0.0')
-    lay(desk.file(name))
-    const more = platform === undefined ? [] : ['--platform', platform]
-    const refused = await desk.run('a', 'pack', `file:${name}`, ...more, '-o', `file:${name}.pack`)
+    signers.layBuild(name, '1.0.0')
+    lay(signers.file(name))
+    const flags = platform === undefined ? [] : ['--platform', platform]
+    const refused = await signers.run('a', 'pack', `file:${name}`, ...flags, '-o', `file:${name}.pack`)
     t.is(refused.exit, 15, `${what}: ${errorOf(refused)}`)
     t.ok(errorOf(refused).includes(JSON.stringify(names).slice(1, -1)), 'names the path')
-    t.absent(existsSync(desk.file(`${name}.pack`)), 'and writes nothing')
+    t.absent(existsSync(signers.file(`${name}.pack`)), 'and writes nothing')
   }
 })
 
-test('files that cost nodes more are named', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a'])
+test('pack warns about files that make downloads larger', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a'])
   const lay = (seed: number): void => {
-    desk.layBuild('build', `1.0.${seed}`)
-    writeFileSync(desk.file('build/sealed.bin'), noise(MIB + 1, seed))
-    writeFileSync(desk.file('build/assets.gz'), gzipSync(noise(300 * KIB, 3)))
-    writeFileSync(desk.file('build/plain.txt'), prose(300 * KIB))
-    writeFileSync(desk.file('build/small.gz'), gzipSync(noise(100 * KIB, 4)))
-    // New, so that it has nothing to be like: no reason to warn.
-    if (seed === 2) writeFileSync(desk.file('build/fresh.bin'), noise(300 * KIB, 9))
+    signers.layBuild('build', `1.0.${seed}`)
+    writeFileSync(signers.file('build/sealed.bin'), noise(MIB + 1, seed))
+    writeFileSync(signers.file('build/assets.gz'), gzipSync(noise(300 * KIB, 3)))
+    writeFileSync(signers.file('build/plain.txt'), prose(300 * KIB))
+    writeFileSync(signers.file('build/small.gz'), gzipSync(noise(100 * KIB, 4)))
+    // A new file has no patch base, so it causes no warning.
+    if (seed === 2) writeFileSync(signers.file('build/fresh.bin'), noise(300 * KIB, 9))
   }
   lay(1)
-  const first = await desk.run('a', 'pack', 'file:build', '-o', 'file:r1.pack')
+  const first = await signers.run('a', 'pack', 'file:build', '-o', 'file:r1.pack')
   t.is(first.exit, 0)
   const warned = first.stderr.split('\n').filter((line) => line.includes('warning'))
   t.is(warned.length, 2, first.stderr)
   t.ok(warned.some((line) => /assets\.gz \(30\d\.\d kB\) is an archive.*ship its mem/.test(line)))
   t.ok(warned.some((line) => /sealed\.bin \(1\.0 MB\) does not compress.*neither/.test(line)))
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', 'file:r1.req']
-  await desk.must('a', 'propose', 'file:r1.pack', ...kind)
-  await desk.must('a', 'commit', 'file:r1.req', ...(await desk.sign('r1', 'a')), '--alone')
+  await signers.must('a', 'propose', 'file:r1.pack', ...kind)
+  await signers.must('a', 'commit', 'file:r1.req', ...(await signers.sign('r1', 'a')), '--alone')
   lay(2)
-  const second = await desk.must('a', 'pack', 'file:build', '-o', 'file:r2.pack')
+  const second = await signers.must('a', 'pack', 'file:build', '-o', 'file:r2.pack')
   t.alike(second['warnings'], [
     { code: 'ARCHIVE_INSIDE', path: 'assets.gz', bytes: gzipSync(noise(300 * KIB, 3)).length },
     { code: 'INCOMPRESSIBLE', path: 'sealed.bin', bytes: MIB + 1 },
@@ -199,22 +199,22 @@ test('files that cost nodes more are named', async (t) => {
   t.alike([update?.way, update?.patchBytes], ['chunks', null])
 })
 
-test('the memory of patches is a size, and not too little for any', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  desk.layBuild('build', '1.0.0')
-  const pack = async (...more: readonly string[]) =>
-    await desk.run('a', 'pack', 'file:build', '-o', 'file:r.pack', ...more)
+test('--patch-memory must be a valid, sufficient size', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  signers.layBuild('build', '1.0.0')
+  const pack = async (...flags: readonly string[]) =>
+    await signers.run('a', 'pack', 'file:build', '-o', 'file:r.pack', ...flags)
   const little = await pack('--patch-memory', '100M')
   t.is(little.exit, 2)
   t.is(errorOf(little), 'patches need 116 MiB of memory or more')
-  const strange = await pack('--patch-memory', 'much')
-  t.is(strange.exit, 2)
-  t.is(errorOf(strange), '--patch-memory is a size, got "much"')
+  const invalid = await pack('--patch-memory', 'much')
+  t.is(invalid.exit, 2)
+  t.is(errorOf(invalid), '--patch-memory is a size, got "much"')
   t.is((await pack('--patch-memory', '512M')).exit, 0)
   t.is((await pack('--patch-memory', '1G')).exit, 0)
-  for (let i = 0; i < 1_100; i += 1) writeFileSync(desk.file(`build/${i}`), '')
+  for (let i = 0; i < 1_100; i += 1) writeFileSync(signers.file(`build/${i}`), '')
   const many = await pack('--patch-memory', '116M')
-  t.is(many.exit, 2, 'each file takes some')
+  t.is(many.exit, 2, 'the minimum grows with the file count')
   t.is(errorOf(many), 'patches of trees with 1102 files need 119 MiB of memory')
   t.ok(hintOf(many).includes('--no-patches'))
   const quick = await pack('--no-patches', '--json')
@@ -225,31 +225,31 @@ test('the memory of patches is a size, and not too little for any', async (t) =>
   t.ok(hintOf(from).includes('init'))
 })
 
-test('Ctrl-C ends pack at once, and nothing is left of it', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  desk.layBuild('build', '1.0.0')
-  writeFileSync(desk.file('build/large.txt'), prose(24 * MIB))
-  const words = ['pack', desk.file('build'), '-o', desk.file('r.pack'), '--home', desk.file('home')]
-  const child = spawn(process.execPath, [bin, ...words], { stdio: ['ignore', 'ignore', 'pipe'] })
+test('SIGINT stops pack and removes its temporary files', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  signers.layBuild('build', '1.0.0')
+  writeFileSync(signers.file('build/large.txt'), prose(24 * MIB))
+  const args = ['pack', signers.file('build'), '-o', signers.file('r.pack'), '--home', signers.file('home')]
+  const child = spawn(process.execPath, [bin, ...args], { stdio: ['ignore', 'ignore', 'pipe'] })
   t.teardown(() => child.kill('SIGKILL'))
-  let said = ''
+  let output = ''
   await new Promise<void>((resolve) => {
     child.stderr.on('data', (part) => {
-      said += String(part)
-      if (said.includes('making the solid stream')) resolve()
+      output += String(part)
+      if (output.includes('making the solid stream')) resolve()
     })
   })
-  t.is(readdirSync(desk.file('home/work')).length, 1, 'it is at work')
+  t.is(readdirSync(signers.file('home/work')).length, 1, 'the work folder exists')
   child.kill('SIGINT')
   const [exit] = (await once(child, 'close')) as [number | null]
   t.is(exit, 130)
-  t.alike(readdirSync(desk.file('home/work')), [])
-  t.absent(existsSync(desk.file('r.pack')))
+  t.alike(readdirSync(signers.file('home/work')), [])
+  t.absent(existsSync(signers.file('r.pack')))
 })
 
 test('pack warns when the byte proxy hides client addresses', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  desk.layBuild('build', '1.0.0')
+  const signers = new InsideDesk(await t.tmp())
+  signers.layBuild('build', '1.0.0')
   const listen = [
     { name: 'open', default: '0.0.0.0:6379' },
     { name: 'local', default: '127.0.0.1:6380' },
@@ -257,10 +257,10 @@ test('pack warns when the byte proxy hides client addresses', async (t) => {
   ]
   const ota = { ota: 1, name: 'db', start: ['db'], state: { class: 'none' }, listen }
   writeFileSync(
-    desk.file('build/ota.json'),
+    signers.file('build/ota.json'),
     JSON.stringify({ ...ota, handover: { proxy: 'bytes' } })
   )
-  const { exit, stderr } = await desk.run('a', 'pack', 'file:build', '-o', 'file:db.pack')
+  const { exit, stderr } = await signers.run('a', 'pack', 'file:build', '-o', 'file:db.pack')
   t.is(exit, 0)
   t.alike(stderr.match(/every client of "\w+"/g), ['every client of "open"'])
 })

@@ -1,4 +1,4 @@
-// Pages of help on terminals of any width.
+// Tests wrapping help text to the terminal width.
 import test from 'brittle'
 import { fitPage } from '../../lib/cli/frame/page.ts'
 import { nodeProgram } from '../../lib/cli/node/table.ts'
@@ -17,7 +17,7 @@ Example:
     $ ota-test pack ./a-folder-with-a-long-name -o app.pack
 `
 
-test('a page flows into the width there is, and examples stay', (t) => {
+test('help is wrapped to the width, except for examples', (t) => {
   t.is(
     fitPage(page, 44),
     `Usage: ota-test pack TREE [--platform P]
@@ -35,7 +35,7 @@ Example:
   )
 })
 
-test('no page is wider than a usual terminal, and none loses a word', (t) => {
+test('every help page fits 80 columns without losing words', (t) => {
   const pages = [nodeProgram(), publishProgram()].flatMap(({ usage, commands }) => [
     usage,
     ...commands.map((command) => command.usage)

@@ -1,3 +1,4 @@
+/** Tests the file of known peer addresses. */
 import test from 'brittle'
 import { alloc, fromText, toText } from '../../lib/base/bytes.ts'
 import { OtaError } from '../../lib/base/errors.ts'
@@ -7,7 +8,7 @@ import { MemoryDisk } from '../tools/memory-disk.ts'
 
 const path = 'daemon/peers'
 
-function listen(): { log: Log; events: string[] } {
+function captureLog(): { log: Log; events: string[] } {
   const events: string[] = []
   return { events, log: (event) => void events.push(event) }
 }
@@ -18,7 +19,7 @@ async function refuse(): Promise<never> {
 
 test('known peers survive a restart, one per line', async (t) => {
   const disk = new MemoryDisk()
-  const { log } = listen()
+  const { log } = captureLog()
   const first = await passiveOf(disk, log, path)
   t.alike(first.kept, [], 'nothing is known yet')
   first.keep(['10.0.0.1:1#a'])
@@ -29,9 +30,9 @@ test('known peers survive a restart, one per line', async (t) => {
   t.alike((await passiveOf(disk, log, path)).kept, ['10.0.0.1:1#a', '10.0.0.2:2#b'])
 })
 
-test('an unreadable file of peers costs the peers, never the start', async (t) => {
+test('an unreadable peers file does not prevent startup', async (t) => {
   const disk = new MemoryDisk()
-  const { log, events } = listen()
+  const { log, events } = captureLog()
   await disk.writeDurable(path, fromText('x'.repeat(65_537)))
   t.alike((await passiveOf(disk, log, path)).kept, [])
   const closed = Object.assign(new MemoryDisk(), { read: refuse, writeDurable: refuse })
@@ -39,5 +40,5 @@ test('an unreadable file of peers costs the peers, never the start', async (t) =
   t.alike(store.kept, [])
   store.keep(['10.0.0.1:1#a'])
   while (events.length < 2) await new Promise((resolve) => setImmediate(resolve))
-  t.alike(events, ['peers-file', 'peers-file'], 'said twice, thrown never')
+  t.alike(events, ['peers-file', 'peers-file'], 'both errors are logged, not thrown')
 })

@@ -1,5 +1,4 @@
-// A publisher ships a change in a large file: its cost is told before anybody signs, and is what
-// a node fetches over the wire.
+// Compares the download sizes that `pack` predicts with the bytes a node transfers.
 import test, { type TestContext } from 'brittle'
 import { readdirSync, writeFileSync } from 'node:fs'
 import { readRequest } from '../../lib/publish/papers/request.ts'
@@ -11,7 +10,7 @@ import type { Line } from './signers.ts'
 
 stretchLess()
 
-/** A program of 2 MB; each version spoils other bytes of it. */
+/** A 2 MB file in which each version changes different bytes. */
 function program(version: number, size = 2_000_000): Uint8Array {
   const text = prose(size, 17)
   for (let v = 2; v <= version; v += 1) {
@@ -20,29 +19,29 @@ function program(version: number, size = 2_000_000): Uint8Array {
   return text
 }
 
-function layVersion(desk: InsideDesk, version: number, size?: number): void {
-  desk.layBuild('build', `1.0.${version}`)
-  writeFileSync(desk.file('build/program.txt'), program(version, size))
+function writeVersion(signers: InsideDesk, version: number, size?: number): void {
+  signers.layBuild('build', `1.0.${version}`)
+  writeFileSync(signers.file('build/program.txt'), program(version, size))
 }
 
-/** Packs what lies in `build`, proposes, signs and commits it; what `pack` told. */
-async function release(desk: InsideDesk, name: string): Promise<Line['data']> {
-  const packed = await desk.must('a', 'pack', 'file:build', '-o', `file:${name}.pack`)
+/** Packs, proposes, signs and commits `build`. Returns the result of `pack`. */
+async function release(signers: InsideDesk, name: string): Promise<Line['data']> {
+  const packed = await signers.must('a', 'pack', 'file:build', '-o', `file:${name}.pack`)
   const kind = ['--channel', 'stable', '--kind', 'code', '-o', `file:${name}.req`]
-  await desk.must('a', 'propose', `file:${name}.pack`, ...kind)
-  const answers = await desk.sign(name, 'a')
-  await desk.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
+  await signers.must('a', 'propose', `file:${name}.pack`, ...kind)
+  const answers = await signers.sign(name, 'a')
+  await signers.must('a', 'commit', `file:${name}.req`, ...answers, '--alone')
   return packed
 }
 
-async function artifactIn(desk: InsideDesk, name: string): Promise<Artifact> {
-  const { body } = await readRequest(disk, desk.file(`${name}.req`))
+async function artifactIn(signers: InsideDesk, name: string): Promise<Artifact> {
+  const { body } = await readRequest(disk, signers.file(`${name}.req`))
   const artifact = body.tag === 'release' ? body.release.artifacts[0] : undefined
   if (artifact === undefined) throw new Error(`${name} has no artifact`)
   return artifact
 }
 
-/** Fetches over a connection of its own; bytes that went over it, both ways. */
+/** Fetches over a new connection and counts the bytes in both directions. */
 async function fetchOver(
   t: TestContext,
   [from, to]: readonly [TestStore, TestStore],
@@ -52,8 +51,8 @@ async function fetchOver(
   const link = connect(t, from, to)
   await to.store.fetchTree(artifact, options)
   await link.cut()
-  const said = to.log.findLast(({ event }) => event === 'fetched')
-  return { wire: link.bytes.value, route: said?.facts?.['route'] }
+  const logged = to.log.findLast(({ event }) => event === 'fetched')
+  return { wire: link.bytes.value, route: logged?.facts?.['route'] }
 }
 
 interface Download {
@@ -61,38 +60,38 @@ interface Download {
   readonly bytes: number
 }
 
-test('an update is told, reviewed and fetched as a patch', async (t) => {
-  const desk = new InsideDesk(await t.tmp())
-  await desk.found(['a'])
-  layVersion(desk, 1)
-  const first = await release(desk, 'r1')
+test('an update is predicted and downloaded as a patch', async (t) => {
+  const signers = new InsideDesk(await t.tmp())
+  await signers.found(['a'])
+  writeVersion(signers, 1)
+  const first = await release(signers, 'r1')
   t.alike(first['updates'], [], 'no release before it')
-  // the folder is built in again, as most are: the tree of before comes from the store
-  layVersion(desk, 2)
-  const second = await release(desk, 'r2')
+  // The build folder is overwritten, so the patch base must come from the store.
+  writeVersion(signers, 2)
+  const second = await release(signers, 'r2')
   const [update] = second['updates'] as readonly Download[]
   const coreBytes = Number(second['coreBytes'])
   t.is(update?.way, 'patch')
   t.ok((update?.bytes ?? coreBytes) < coreBytes / 100)
   t.alike(second['warnings'], [])
-  t.alike(readdirSync(desk.file('home-a/work')), [], 'nothing is left of the work')
-  const patches = readdirSync(desk.file('home-a/packs')).filter((name) => name.endsWith('.patches'))
-  t.alike(patches, [], 'the blocks are in the store, not twice')
+  t.alike(readdirSync(signers.file('home-a/work')), [], 'temporary files are removed')
+  const patches = readdirSync(signers.file('home-a/packs')).filter((name) => name.endsWith('.patches'))
+  t.alike(patches, [], 'patch blocks are kept only in the store')
 
-  const [v1, v2] = [await artifactIn(desk, 'r1'), await artifactIn(desk, 'r2')]
-  const publisher = await openStore(t, desk.file('home-a/store'))
-  const node = await openStore(t, desk.file('node'))
-  const [one, two] = [desk.file('v1'), desk.file('v2')]
-  await fetchOver(t, [publisher, node], v1, { into: one })
-  const bases = [{ folder: one, treeDigest: v1.treeDigest }]
-  const updated = await fetchOver(t, [publisher, node], v2, { into: two, bases })
+  const [v1, v2] = [await artifactIn(signers, 'r1'), await artifactIn(signers, 'r2')]
+  const publisher = await openStore(t, signers.file('home-a/store'))
+  const node = await openStore(t, signers.file('node'))
+  const [oldTree, newTree] = [signers.file('v1'), signers.file('v2')]
+  await fetchOver(t, [publisher, node], v1, { into: oldTree })
+  const bases = [{ folder: oldTree, treeDigest: v1.treeDigest }]
+  const updated = await fetchOver(t, [publisher, node], v2, { into: newTree, bases })
   t.is(updated.route, 'patch')
   t.comment(`${updated.wire} of ${coreBytes} bytes over the wire`)
   t.ok(updated.wire < coreBytes / 10, 'with all headers and proofs')
 
   const { way, bytes } = second['firstInstall'] as Download
-  const fresh = await openStore(t, desk.file('fresh'))
-  const installed = await fetchOver(t, [publisher, fresh], v2, { into: desk.file('fresh-v2') })
+  const fresh = await openStore(t, signers.file('fresh'))
+  const installed = await fetchOver(t, [publisher, fresh], v2, { into: signers.file('fresh-v2') })
   t.is(installed.route, way)
-  t.ok(installed.wire > bytes && installed.wire < bytes * 1.05, 'as pack told')
+  t.ok(installed.wire > bytes && installed.wire < bytes * 1.05, 'as pack predicted')
 })

@@ -1,5 +1,4 @@
-// A place in the order of a release, computed again by whoever asks: what was changed on the way
-// shows.
+// A node's position in the rollout order can be recomputed, which exposes tampering.
 import test from 'brittle'
 import { equal, toHex } from '../../lib/base/bytes.ts'
 import { checkPlace, placeLines } from '../../lib/cli/node/words/place.ts'
@@ -40,8 +39,8 @@ function placeWith(named: readonly Uint8Array[]): {
   const entries = drawn.map((n) => drawEntry(bare, n, anchors[n - 1]!, 41))
   const statement = { ...bare, entries: [...bare.entries, ...entries] }
   let believed = believeNothing(network.id)
-  for (const one of [network.first, statement]) {
-    const verdict = admit(believed, one, testNowMs)
+  for (const item of [network.first, statement]) {
+    const verdict = admit(believed, item, testNowMs)
     if (verdict.tag !== 'admitted') throw new Error(JSON.stringify(verdict.tag))
     believed = verdict.believed
   }
@@ -68,13 +67,13 @@ function placeWith(named: readonly Uint8Array[]): {
   return { release: toName(known.id), place }
 }
 
-const whole = placeWith(drawers)
+const valid = placeWith(drawers)
 
-test('S59 the values of two drawers prove the seed, and the seed the place', (t) => {
-  t.alike(checkPlace(whole.release, whole.place), {
+test('S59 the draw values prove the seed, and the seed proves the position', (t) => {
+  t.alike(checkPlace(valid.release, valid.place), {
     drawers: [
-      { label: whole.place.proof![0]!.label, ok: true },
-      { label: whole.place.proof![1]!.label, ok: true }
+      { label: valid.place.proof![0]!.label, ok: true },
+      { label: valid.place.proof![1]!.label, ok: true }
     ],
     seed: true,
     place: true
@@ -85,12 +84,12 @@ test('S59 the values of two drawers prove the seed, and the seed the place', (t)
 
 const flip = (hex: string): string => `${hex.startsWith('0') ? '1' : '0'}${hex.slice(1)}`
 
-test('S100 a changed value, path, root, index, seed, place or node shows', (t) => {
-  const { release, place } = whole
+test('S100 a changed value, path, root, index, seed, position or node is detected', (t) => {
+  const { release, place } = valid
   const [first, second] = place.proof!
   const proofs = [
     { ...first!, value: flip(first!.value) },
-    { ...first!, path: first!.path.map((one, at) => (at === 7 ? flip(one) : one)) },
+    { ...first!, path: first!.path.map((item, at) => (at === 7 ? flip(item) : item)) },
     { ...first!, path: first!.path.slice(1) },
     { ...first!, root: flip(first!.root) },
     { ...first!, index: first!.index + 1 },
@@ -99,13 +98,13 @@ test('S100 a changed value, path, root, index, seed, place or node shows', (t) =
     { ...first!, key: 'no key' }
   ]
   for (const [at, changed] of proofs.entries()) {
-    const { drawers: told } = checkPlace(release, { ...place, proof: [changed, second!] })
-    t.alike([told[0]?.ok, told[1]?.ok], [false, true], `change ${at}`)
+    const { drawers: results } = checkPlace(release, { ...place, proof: [changed, second!] })
+    t.alike([results[0]?.ok, results[1]?.ok], [false, true], `change ${at}`)
   }
   const valueGone = checkPlace(release, { ...place, proof: [proofs[0]!, second!] })
   t.absent(valueGone.seed, 'the seed does not follow from another value')
   t.absent(checkPlace(release, { ...place, proof: [second!, first!] }).seed, 'key order counts')
-  t.absent(checkPlace(release, { ...place, proof: null }).seed, 'nor from none')
+  t.absent(checkPlace(release, { ...place, proof: null }).seed, 'missing proof')
   t.absent(checkPlace(release, { ...place, seed: flip(place.seed) }).seed)
   t.absent(checkPlace(release, { ...place, u: flip(place.u) }).place)
   t.absent(checkPlace(release, { ...place, nodeKey: toName(nodePair(6).key) }).place)
@@ -114,26 +113,26 @@ test('S100 a changed value, path, root, index, seed, place or node shows', (t) =
 })
 
 const why: WhyView = {
-  release: whole.release,
+  release: valid.release,
   label: '1.0.0',
   state: 'waiting',
   sentence: 'waiting',
   first: null,
   conditions: [],
-  place: whole.place,
+  place: valid.place,
   nextAtMs: null
 }
 
-test('a person reads the place, every value, and the formula', (t) => {
+test('the text output shows the position, each value and the formula', (t) => {
   const lines = placeLines(why)
   t.is(lines[0], 'place 37.2 % of the order')
   t.is(lines.filter((line) => line.startsWith('  ok  drawer p')).length, 2)
-  t.ok(lines.includes(`  ok  seed  ${whole.place.seed}`))
-  t.ok(lines.includes(`  ok  place ${whole.place.u}  of node ${whole.place.nodeKey}`))
+  t.ok(lines.includes(`  ok  seed  ${valid.place.seed}`))
+  t.ok(lines.includes(`  ok  place ${valid.place.u}  of node ${valid.place.nodeKey}`))
   t.ok(lines.at(-2)?.includes('H("cohort", seed, node key)'))
   const steered = placeLines({ ...why, ...placeWith([]) })
   t.ok(steered.includes('  no drawer is named: the order could be steered by the drafter'))
-  const forged = placeLines({ ...why, place: { ...whole.place, u: '0'.repeat(16) } })
+  const forged = placeLines({ ...why, place: { ...valid.place, u: '0'.repeat(16) } })
   t.ok(forged.some((line) => line.startsWith('  no  place')))
   t.alike(placeLines({ ...why, place: null }), [])
 })

@@ -1,3 +1,4 @@
+/** An in-process node behind a real control socket. */
 import { mkdir } from 'node:fs/promises'
 import { join } from 'node:path'
 import type { TestContext } from 'brittle'
@@ -13,7 +14,7 @@ import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 import { Box } from '../node/box.ts'
 import { foundNetwork, makeRelease, nodePair, signRelease } from '../tools/people.ts'
 
-/** Its releases are signed by people of the tests. */
+/** An open network signed with test keys. */
 export const network = foundNetwork({ membership: 'open' })
 const { policy } = readPolicyFile({ plan: 'small' }, { nodes: 1 })
 
@@ -25,7 +26,9 @@ function release(seq: number, fields: Partial<Release> = {}): Statement {
 const first = release(1)
 export const second = release(2)
 
-/** A node that runs the first release and has heard of the second, with a door to speak through. */
+/**
+ * Starts a node that runs the first release and knows of the second, and serves its control socket.
+ */
 export async function served(
   t: TestContext,
   home: string,
@@ -40,7 +43,7 @@ export async function served(
   await box.take(second)
   await box.run(MINUTE)
   const { authority, pool } = box
-  const around = {
+  const deps = {
     clock: box.clock,
     identity: { pair: nodePair(1), membership: null },
     authority,
@@ -62,7 +65,7 @@ export async function served(
         params: null
       })
   }
-  const control = controlledBy(box.node, around, { take: nothing, give: nothing })
+  const control = controlledBy(box.node, deps, { take: unsupported, give: unsupported })
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(control, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()
@@ -70,6 +73,6 @@ export async function served(
   return box
 }
 
-async function nothing(): Promise<never> {
+async function unsupported(): Promise<never> {
   return await Promise.reject(new Error('no files here'))
 }

@@ -1,3 +1,4 @@
+/** Runs `ota-publish` as several signers. */
 import { spawn, type ChildProcess } from 'node:child_process'
 import { once } from 'node:events'
 import { mkdirSync, writeFileSync } from 'node:fs'
@@ -7,11 +8,10 @@ import { binPath } from '../tools/paths.ts'
 import { cacheDerivedKeys } from '../tools/key-cache.ts'
 import { runInside } from './inside.ts'
 
-/** The built program, run as a user would run it. */
 const bin = binPath('ota-publish')
 
-/** A pass phrase costs a quarter of the usual: these keys guard nothing. */
-const small = ['--memory', '64MiB']
+/** A quarter of the default key derivation cost, which is enough for test keys. */
+const lowMemory = ['--memory', '64MiB']
 
 /** In-process commands take turns, because they share the working directory. */
 const exclusive = pLimit(1)
@@ -24,7 +24,7 @@ export interface Ended {
   readonly lines: readonly Line[]
 }
 
-/** A command that goes on until `stop`, which gives its exit code. */
+/** A long-running command. `stop` returns its exit code. */
 export interface Running {
   readonly line: Line
   readonly stop: () => Promise<number | null>
@@ -38,14 +38,14 @@ export interface Line {
   readonly data: Readonly<Record<string, unknown>>
 }
 
-/** People at one desk: each has keys and a home of their own, files lie on the desk. */
+/** Signers with separate keys and homes, and a shared working folder. */
 export class Signers {
   readonly desk: string
   readonly #alwaysSpawn: boolean
 
   /** `alwaysSpawn` makes `must` start a process too. */
-  constructor(desk: string, { alwaysSpawn = false } = {}) {
-    this.desk = desk
+  constructor(folder: string, { alwaysSpawn = false } = {}) {
+    this.desk = folder
     this.#alwaysSpawn = alwaysSpawn
     cacheDerivedKeys()
   }
@@ -54,18 +54,18 @@ export class Signers {
     return join(this.desk, name)
   }
 
-  /** Runs `ota-publish` as `who`; their pass phrase waits on descriptor 3, read only if asked. */
-  async run(who: string, ...args: readonly string[]): Promise<Ended> {
-    return await this.runAs(who, who, ...args)
+  /** Spawns `ota-publish` as a signer, with the passphrase available on descriptor 3. */
+  async run(label: string, ...args: readonly string[]): Promise<Ended> {
+    return await this.runAs(label, label, ...args)
   }
 
-  /** As `run`, at the desk of `who` with the key and the pass phrase of `whose`. */
-  async runAs(who: string, whose: string, ...args: readonly string[]): Promise<Ended> {
-    const child = this.#spawn(who, args)
+  /** Like `run`, with the passphrase of `keyOwner`. */
+  async runAs(label: string, keyOwner: string, ...args: readonly string[]): Promise<Ended> {
+    const child = this.#spawn(label, args)
     const secret = child.stdio[3]
     if (secret !== null && secret !== undefined && 'end' in secret) {
       secret.on('error', () => undefined) // a command that needs no key closes it unread
-      secret.end(`pass phrase of ${whose}\n`)
+      secret.end(`pass phrase of ${keyOwner}\n`)
     }
     let stdout = ''
     let stderr = ''
@@ -76,15 +76,15 @@ export class Signers {
   }
 
   /** Starts a command that runs until it is stopped; resolves with its first JSON line of `tag`. */
-  async start(who: string, tag: string, ...args: readonly string[]): Promise<Running> {
-    const child = this.#spawn(who, [...args, '--json'])
+  async start(label: string, tag: string, ...args: readonly string[]): Promise<Running> {
+    const child = this.#spawn(label, [...args, '--json'])
     const ended = once(child, 'close')
     let stdout = ''
     const line = await new Promise<Line>((resolve, reject) => {
       child.stdout?.on('data', (part) => {
         stdout += String(part)
         const found = jsonLines(stdout.slice(0, stdout.lastIndexOf('\n') + 1)).find(
-          (one) => one.tag === tag
+          (entry) => entry.tag === tag
         )
         if (found !== undefined) resolve(found)
       })
@@ -98,8 +98,8 @@ export class Signers {
     return { line, stop }
   }
 
-  #env(who: string): NodeJS.ProcessEnv {
-    const home = join(this.desk, `home-${who}`)
+  #env(label: string): NodeJS.ProcessEnv {
+    const home = join(this.desk, `home-${label}`)
     return {
       PATH: process.env['PATH'],
       XDG_CONFIG_HOME: join(home, 'config'),
@@ -107,25 +107,25 @@ export class Signers {
     }
   }
 
-  #spawn(who: string, args: readonly string[]): ChildProcess {
+  #spawn(label: string, args: readonly string[]): ChildProcess {
     return spawn(process.execPath, [bin, ...args], {
       cwd: this.desk,
-      env: this.#env(who),
+      env: this.#env(label),
       stdio: ['ignore', 'pipe', 'pipe', 'pipe']
     })
   }
 
-  async #runInProcess(who: string, args: readonly string[]): Promise<Ended> {
+  async #runInProcess(label: string, args: readonly string[]): Promise<Ended> {
     // The passphrase is typed instead, and only if the command line offered one.
     const at = args.indexOf('--passphrase-fd')
     const argv = at === -1 ? args : args.toSpliced(at, 2)
-    const passphrase = at === -1 ? '' : `pass phrase of ${who}`
-    const before = process.cwd()
+    const passphrase = at === -1 ? '' : `pass phrase of ${label}`
+    const cwd = process.cwd()
     process.chdir(this.desk)
     try {
-      return await runInside(argv, { env: this.#env(who), passphrase })
+      return await runInside(argv, { env: this.#env(label), passphrase })
     } finally {
-      process.chdir(before)
+      process.chdir(cwd)
     }
   }
 
@@ -133,54 +133,54 @@ export class Signers {
    * Runs a command that must succeed and returns the data of its final line. It runs in this
    * process, because starting the program costs more than most commands do.
    */
-  async must(who: string, ...args: readonly string[]): Promise<Line['data']> {
+  async must(label: string, ...args: readonly string[]): Promise<Line['data']> {
     const argv = [...args, '--json', '-y']
     const { exit, stderr, lines } = this.#alwaysSpawn
-      ? await this.run(who, ...argv)
-      : await exclusive(() => this.#runInProcess(who, argv))
+      ? await this.run(label, ...argv)
+      : await exclusive(() => this.#runInProcess(label, argv))
     if (exit !== 0) throw new Error(`ota-publish ${args.join(' ')}: ${stderr}`)
     return lines.at(-1)?.data ?? {}
   }
 
-  /** Three signers, any two of them may release, committed on the machine of `a`. */
+  /** Creates a 2-of-3 network, committed by `a`, and returns its join string. */
   async found(): Promise<string> {
-    await Promise.all(['a', 'b', 'c'].map(async (who) => await this.newKey(who)))
-    const cards = ['a', 'b', 'c'].flatMap((who) => ['--card', `${who}.card`])
+    await Promise.all(['a', 'b', 'c'].map(async (label) => await this.newKey(label)))
+    const cards = ['a', 'b', 'c'].flatMap((label) => ['--card', `${label}.card`])
     const roles = ['--root', '2', '--release', '2', '--enroller', 'a.card']
     await this.must('a', 'init', '--name', 'demo', ...cards, ...roles, '-o', 't1.req')
-    const answers = ['a', 'b', 'c'].map((who) => `t1.${who}.sig`)
-    const signing = ['a', 'b', 'c'].map(async (who) => {
-      await this.sign(who, 't1.req', `t1.${who}.sig`)
+    const answers = ['a', 'b', 'c'].map((label) => `t1.${label}.sig`)
+    const signing = ['a', 'b', 'c'].map(async (label) => {
+      await this.sign(label, 't1.req', `t1.${label}.sig`)
     })
     await Promise.all(signing)
     const { join: text } = await this.must('a', 'commit', 't1.req', ...answers)
     return String(text)
   }
 
-  /** One person with one key in every role. */
-  async foundAlone(who: string): Promise<string> {
-    const solo = ['init', '--name', 'demo', '--solo', ...small, '--passphrase-fd', '3']
-    const { join: text } = await this.must(who, ...solo)
+  /** Creates a network with one key in every role. */
+  async foundAlone(label: string): Promise<string> {
+    const solo = ['init', '--name', 'demo', '--solo', ...lowMemory, '--passphrase-fd', '3']
+    const { join: text } = await this.must(label, ...solo)
     return String(text)
   }
 
-  async newKey(who: string): Promise<void> {
-    await this.must(who, 'keys', 'new', '--label', who, ...small, '--passphrase-fd', '3')
+  async newKey(label: string): Promise<void> {
+    await this.must(label, 'keys', 'new', '--label', label, ...lowMemory, '--passphrase-fd', '3')
   }
 
-  async sign(who: string, request: string, answer: string, ...more: string[]): Promise<void> {
-    await this.must(who, 'sign', request, '--passphrase-fd', '3', '-o', answer, ...more)
+  async sign(label: string, request: string, answer: string, ...flags: string[]): Promise<void> {
+    await this.must(label, 'sign', request, '--passphrase-fd', '3', '-o', answer, ...flags)
   }
 
-  /** A release of one small program, proposed by `a`. */
-  async propose(request: string, ...more: readonly string[]): Promise<string> {
+  /** Packs `build`, proposes it as `a` and returns the release id. */
+  async propose(request: string, ...flags: readonly string[]): Promise<string> {
     await this.must('a', 'pack', 'build', '-o', 'app.pack')
     const kind = ['--channel', 'stable', '--kind', 'code']
-    const { release } = await this.must('a', 'propose', 'app.pack', ...kind, '-o', request, ...more)
+    const { release } = await this.must('a', 'propose', 'app.pack', ...kind, '-o', request, ...flags)
     return String(release)
   }
 
-  /** Lays out a program that a release can carry. */
+  /** Writes a minimal two-file app. */
   layBuild(folder: string, version: string): void {
     mkdirSync(this.file(folder), { recursive: true })
     writeFileSync(this.file(`${folder}/main.js`), `console.log('${version}')\n`)
@@ -208,12 +208,12 @@ function jsonLines(stdout: string): readonly Line[] {
 
 /** The first line of an error on stderr, without the program's name. */
 export function errorOf({ stderr }: Ended): string {
-  const line = stderr.split('\n').find((one) => one.startsWith('ota-publish: error: '))
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: error: '))
   return line?.slice('ota-publish: error: '.length) ?? ''
 }
 
-/** The hint below it. */
+/** The hint on stderr, without the program's name. */
 export function hintOf({ stderr }: Ended): string {
-  const line = stderr.split('\n').find((one) => one.startsWith('ota-publish: hint: '))
+  const line = stderr.split('\n').find((entry) => entry.startsWith('ota-publish: hint: '))
   return line?.slice('ota-publish: hint: '.length) ?? ''
 }

@@ -1,4 +1,4 @@
-// A node asks whether it counts in its slot: held, doubled, revoked, or not heard of yet.
+// Tests the reported state of a node's invite slot: waiting, held, doubled or refused.
 import test from 'brittle'
 import { Pool } from '../../lib/crowd/pool.ts'
 import { slotOf } from '../../lib/cli/node/slot.ts'
@@ -19,10 +19,10 @@ const network = foundNetwork()
 const membership = makeMembership({ network: network.id, slot: 3, node: 1 })
 const identity = { pair: nodePair(1), membership: membership.wire }
 
-function believing(...more: readonly Parameters<typeof admit>[1][]): Believed {
+function trustStateWith(...statements: readonly Parameters<typeof admit>[1][]): Believed {
   let believed = believeNothing(network.id)
-  for (const one of [network.first, ...more]) {
-    const verdict = admit(believed, one, testNowMs)
+  for (const statement of [network.first, ...statements]) {
+    const verdict = admit(believed, statement, testNowMs)
     if (!('believed' in verdict) || verdict.believed === null) throw new Error(verdict.tag)
     believed = verdict.believed
   }
@@ -33,8 +33,8 @@ function stateOf(believed: Believed, pool: Pool): string | undefined {
   return slotOf(identity, { believed, pool }, testNowMs)?.state
 }
 
-test('a slot is held once the node itself was heard of', (t) => {
-  const believed = believing()
+test('a slot is held once the membership is in the pool', (t) => {
+  const believed = trustStateWith()
   const pool = new Pool(believed)
   t.is(stateOf(believed, pool), 'waiting')
   pool.offer(membership.wire, testNowMs)
@@ -43,8 +43,8 @@ test('a slot is held once the node itself was heard of', (t) => {
   t.alike([view?.slot, view?.invite], [3, toName(membership.invite.invite)])
 })
 
-test('S103 a second node in it makes the slot doubled, for both', (t) => {
-  const believed = believing()
+test('S103 a slot claimed by a second node is doubled', (t) => {
+  const believed = trustStateWith()
   const pool = new Pool(believed)
   pool.offer(membership.wire, testNowMs)
   pool.offer(makeMembership({ network: network.id, slot: 3, node: 2 }).wire, testNowMs)
@@ -53,12 +53,12 @@ test('S103 a second node in it makes the slot doubled, for both', (t) => {
   t.is(stateOf(believed, pool), 'doubled', 'until it is revoked')
 })
 
-test('a revoked slot says so, and a node without trust or slot has nothing to say', (t) => {
+test('a revoked slot is refused; without a trust it waits; without a slot it is null', (t) => {
   const revoke = makeRevoke(network.id, membership.invite.invite, { slots: [3] })
-  const believed = believing(signRevoke(network.id, revoke))
+  const believed = trustStateWith(signRevoke(network.id, revoke))
   t.is(stateOf(believed, new Pool(believed)), 'refused')
-  const nothing = believeNothing(network.id)
-  t.is(stateOf(nothing, new Pool(nothing)), 'waiting')
-  const alone = { ...identity, membership: null }
-  t.is(slotOf(alone, { believed, pool: new Pool(believed) }, testNowMs), null)
+  const empty = believeNothing(network.id)
+  t.is(stateOf(empty, new Pool(empty)), 'waiting')
+  const nonMember = { ...identity, membership: null }
+  t.is(slotOf(nonMember, { believed, pool: new Pool(believed) }, testNowMs), null)
 })

@@ -1,4 +1,4 @@
-// A launcher run by root, a daemon beside it, and an app that is somebody else.
+// Tests privilege separation: the launcher runs as root and the app as another user.
 import test from 'brittle'
 import { mkdirSync, readFileSync, statSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -10,8 +10,8 @@ stretchLess()
 
 const user = { uid: 64_711, gid: 64_712 }
 
-/** Tries what an app may and may not do, writes down how it went into its state, and stays. */
-const curious = `
+/** An app that attempts forbidden file access and records the results in its state folder. */
+const probeApp = `
 const fs = require('node:fs')
 const { OTA_STATE_DIR: state } = process.env
 const home = state + '/../..'
@@ -29,14 +29,14 @@ setInterval(() => undefined, 60_000)
 `
 
 test(
-  'an app with a user of its own has its state, and nothing else',
+  'an app running as its own user can write only its state',
   { timeout: 180_000 },
   async (t) => {
     if (process.getuid?.() !== 0) return skipTest(t, 'needs root')
     const world = await World.found(await t.tmp())
     const folder = world.desk.file('curious')
     mkdirSync(folder)
-    writeFileSync(join(folder, 'main.cjs'), curious)
+    writeFileSync(join(folder, 'main.cjs'), probeApp)
     const otaJson = {
       ota: 1,
       name: 'curious',
@@ -53,21 +53,21 @@ test(
     const app = [`user = "${user.uid}:${user.gid}"`]
     const machine = await Machine.lay(t, world.told, { app })
     await world.desk.must('a', 'export', '-o', world.desk.file('r1.bundle'))
-    const taken = await machine.say('import', world.desk.file('r1.bundle'))
-    t.is(taken.exit, 0, taken.stderr)
+    const imported = await machine.say('import', world.desk.file('r1.bundle'))
+    t.is(imported.exit, 0, imported.stderr)
     machine.run(t)
     const status = await machine.until(({ running, state }) => running !== null && state === 'idle')
 
     const { gen } = status as unknown as { readonly gen: string }
     const state = join(machine.home, 'state', gen)
-    const said = JSON.parse(readFileSync(join(state, 'said'), 'utf8')) as Record<string, string>
+    const results = JSON.parse(readFileSync(join(state, 'said'), 'utf8')) as Record<string, string>
     const denied = 'EACCES'
-    const all = { tree: denied, key: denied, pointer: denied, launcher: denied, statements: denied }
-    t.alike(said, all)
+    const expected = { tree: denied, key: denied, pointer: denied, launcher: denied, statements: denied }
+    t.alike(results, expected)
     t.is(statSync(join(state, 'said')).uid, user.uid)
-    const about = readFileSync(`/proc/${status.app?.pid}/status`, 'utf8')
+    const procStatus = readFileSync(`/proc/${status.app?.pid}/status`, 'utf8')
     const row = (name: string) =>
-      new RegExp(`^${name}:[ \\t]+(.*)$`, 'm').exec(about)?.[1]?.trim().split(/\s+/)[0]
+      new RegExp(`^${name}:[ \\t]+(.*)$`, 'm').exec(procStatus)?.[1]?.trim().split(/\s+/)[0]
     t.alike([row('Uid'), row('Gid'), row('NoNewPrivs')], [`${user.uid}`, `${user.gid}`, '1'])
     t.is(Number.parseInt(row('CapEff') ?? '', 16), 0)
   }

@@ -1,4 +1,4 @@
-// What a person sees who starts a node at a terminal, or makes it a service.
+// Tests a node's terminal log and the naming of its service.
 import { spawnSync } from 'node:child_process'
 import { mkdirSync, writeFileSync } from 'node:fs'
 import { join } from 'node:path'
@@ -7,7 +7,7 @@ import { EXIT } from '../../lib/base/codes.ts'
 import { terminalLog } from '../../lib/cli/node/log.ts'
 import { node } from './operator.ts'
 
-test('a node at a terminal says in words what matters, and nothing else', (t) => {
+test('the terminal log shows only important events, as sentences', (t) => {
   const lines: string[] = []
   const log = terminalLog({ write: (text: string) => lines.push(text) }, () => 0)
   log('gossip-connection', { peer: 'x' })
@@ -29,13 +29,13 @@ test('a node at a terminal says in words what matters, and nothing else', (t) =>
   t.ok(lines.every((line) => /^\d\d:\d\d:\d\d {2}/.test(line)))
 })
 
-test('a log that cannot be written ends nothing', async (t) => {
+test('an unwritable stderr does not crash a command', async (t) => {
   const call = 'node dist/bin/ota-node.js status --home "$0" 2>/dev/full'
   const { status } = spawnSync('sh', ['-c', call, await t.tmp()])
-  t.is(status, EXIT.NO_PEERS, 'what it says on the way is lost, and its work is not')
+  t.is(status, EXIT.NO_PEERS, 'the exit code is unaffected')
 })
 
-test('a folder of any name can be a service', async (t) => {
+test('any home folder name gives a valid service name', async (t) => {
   const home = join(await t.tmp(), 'my_app (old)')
   mkdirSync(home)
   writeFileSync(join(home, 'ota-node.toml'), `network = "${'y'.repeat(52)}"\n`)

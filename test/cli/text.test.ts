@@ -1,4 +1,4 @@
-// What people type and what is shown to them: durations, shares, sizes, ids, foreign text.
+// Tests parsing and formatting of durations, shares, sizes, ids and untrusted text.
 import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
@@ -15,7 +15,7 @@ import {
 import { suggest } from '../../lib/cli/frame/suggest.ts'
 import { toName } from '../../lib/trust/names.ts'
 
-function usage(fn: () => unknown): string {
+function usageError(fn: () => unknown): string {
   try {
     fn()
   } catch (error) {
@@ -25,7 +25,7 @@ function usage(fn: () => unknown): string {
   return ''
 }
 
-test('durations have a unit, always', (t) => {
+test('durations require a unit', (t) => {
   const good: readonly [string, number][] = [
     ['90s', 90_000],
     ['10m', 600_000],
@@ -37,21 +37,21 @@ test('durations have a unit, always', (t) => {
   for (const [text, ms] of good) t.is(parseDuration(text, '--for'), ms)
   for (const text of ['', '5', 's', '-1s', '1w', '1 s', '1e3s', '99999999999999999d']) {
     t.is(
-      usage(() => parseDuration(text, '--for')),
+      usageError(() => parseDuration(text, '--for')),
       `--for is a duration, got "${text}"`
     )
   }
 })
 
-test('0.1 where 10 % was meant is refused, and so is 150 (S57)', (t) => {
+test('ambiguous and out-of-range shares are rejected (S57)', (t) => {
   t.is(parseShare('5', 'share'), 50_000)
   t.is(parseShare('0.1%', 'share'), 1_000)
   t.is(parseShare('100', 'share'), 1_000_000)
   t.is(parseShare('0', 'share'), 0)
   t.is(parseShare('1', 'share'), 10_000)
-  t.ok(usage(() => parseShare('0.1', 'share')).includes('between 0 and 1 is refused'))
+  t.ok(usageError(() => parseShare('0.1', 'share')).includes('between 0 and 1 is refused'))
   for (const text of ['150', 'NaN', '', '-1', '5%%', '1e1']) {
-    t.ok(usage(() => parseShare(text, 'share')).includes('is a share from 0 to 100'), text)
+    t.ok(usageError(() => parseShare(text, 'share')).includes('is a share from 0 to 100'), text)
   }
 })
 
@@ -59,10 +59,10 @@ test('sizes and counts are read strictly', (t) => {
   t.is(parseSize('512', 'x'), 512)
   t.is(parseSize('64KiB', 'x'), 65_536)
   t.is(parseSize('2MB', 'x'), 2_000_000)
-  for (const text of ['', '-1', '1 MB', '1TB', 'MB']) t.ok(usage(() => parseSize(text, 'x')))
+  for (const text of ['', '-1', '1 MB', '1TB', 'MB']) t.ok(usageError(() => parseSize(text, 'x')))
   t.is(parseCount('7', '--port', { min: 0, max: 9 }), 7)
   for (const text of ['', '-1', '10', '1.5', 'x']) {
-    t.ok(usage(() => parseCount(text, '--port', { min: 0, max: 9 })).includes('from 0 to 9'))
+    t.ok(usageError(() => parseCount(text, '--port', { min: 0, max: 9 })).includes('from 0 to 9'))
   }
 })
 
@@ -84,7 +84,7 @@ test('numbers are shown in the largest fitting unit', (t) => {
   )
 })
 
-test('foreign text cannot move the cursor, hide, or run on', (t) => {
+test('untrusted text is escaped and truncated', (t) => {
   t.is(escapeText('a\u001b[2Jb'), 'a\\u{1b}[2Jb')
   t.is(escapeText('one\ntwo\\n'), 'one\\ntwo\\\\n')
   t.is(escapeText('\u202egnp.exe'), '\\u{202e}gnp.exe')
@@ -94,22 +94,22 @@ test('foreign text cannot move the cursor, hide, or run on', (t) => {
   t.ok(long.endsWith('… (5000 bytes)'))
 })
 
-test('an id may be cut to six characters as long as it names one thing', (t) => {
+test('an id can be abbreviated to an unambiguous prefix', (t) => {
   const ids: Bytes[] = [1, 2, 3].map((byte) => new Uint8Array(32).fill(byte))
   const name = toName(ids[1]!)
   t.is(findByName(name, ids, 'release'), ids[1])
   t.is(findByName(name.slice(0, 8), ids, 'release'), ids[1])
   t.is(
-    usage(() => findByName('abc', ids, 'release')),
+    usageError(() => findByName('abc', ids, 'release')),
     '"abc" is too short for the id of a release'
   )
   t.is(
-    usage(() => findByName('zzzzzz', ids, 'release')),
+    usageError(() => findByName('zzzzzz', ids, 'release')),
     'no release "zzzzzz" is known'
   )
-  const twin = new Uint8Array(ids[1]!)
-  twin[31] = 9
-  t.ok(usage(() => findByName(name.slice(0, 8), [...ids, twin], 'release')).includes('names 2'))
+  const samePrefix = new Uint8Array(ids[1]!)
+  samePrefix[31] = 9
+  t.ok(usageError(() => findByName(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('names 2'))
 })
 
 test('a suggestion is at most two edits away', (t) => {

@@ -1,4 +1,4 @@
-// What a node believes, printed as JSON: by its daemon, or from the plain files of its home.
+// Tests `ota-node trust`, which prints the trust state from the daemon or from the home's files.
 import { mkdir, readdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -53,14 +53,14 @@ async function homeWith(
     join: formatJoin(founded.id),
     nowMs: () => testNowMs
   })
-  for (const one of [founded.first, ...statements]) await authority.intake(wire(one), 'test')
+  for (const statement of [founded.first, ...statements]) await authority.intake(wire(statement), 'test')
   return { home, authority }
 }
 
-async function dumpOf(home: string): Promise<TrustDump> {
-  const said = await node(['trust', '--home', home, '--json'])
-  if (said.exit !== 0) throw new Error(said.stderr)
-  const line = said.lines.find(({ tag }) => tag === 'trust')
+async function readDump(home: string): Promise<TrustDump> {
+  const result = await node(['trust', '--home', home, '--json'])
+  if (result.exit !== 0) throw new Error(result.stderr)
+  const line = result.lines.find(({ tag }) => tag === 'trust')
   return line?.data as unknown as TrustDump
 }
 
@@ -72,10 +72,10 @@ const newer = signRelease(
 )
 const beta = signRelease(network.id, makeRelease(network.id, { channel: 'beta', seq: 9 }))
 
-test('a home tells its network, its trust and who may do what in it', async (t) => {
+test('the dump shows the network, the trust and its roles', async (t) => {
   const second = signTrust(network.id, makeTrust({ version: 2, epoch: 1 }), [1, 2, 3])
   const { home, authority } = await homeWith(t, [second])
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.is(dump.schema, 1)
   t.is(dump.source, 'files')
   t.alike(dump.network, { id: name(network.id), name: 'demo' })
@@ -97,13 +97,13 @@ test('a home tells its network, its trust and who may do what in it', async (t) 
     [1, 2]
   )
   t.is(dump.join, formatJoin(network.id, { version: 2, id: idOfStatement(second) }))
-  t.is(dump.digest, name(authorityDigest(authority.believed)), 'two nodes compare it')
+  t.is(dump.digest, name(authorityDigest(authority.believed)), 'the digest matches')
   t.alike(dump.fork, [])
   t.alike(dump.feeds, [{ key: name(idOf(9)), state: 'unknown', length: 0, peers: 0 }])
   t.is(dump.freshness.state, 'none', 'no beacon is listed')
 })
 
-test('releases stand by channel, newest first, with all that stands against them', async (t) => {
+test('releases are grouped by channel, newest first, with their controls', async (t) => {
   const pause = signControl(network.id, makeControl(network.id, idOfStatement(first)))
   const abort = signControl(
     network.id,
@@ -113,7 +113,7 @@ test('releases stand by channel, newest first, with all that stands against them
     })
   )
   const { home } = await homeWith(t, [first, newer, beta, pause, abort])
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.alike(
     dump.channels.map(({ channel, releases }) => [channel, releases.map(({ label }) => label)]),
     [
@@ -134,7 +134,7 @@ test('releases stand by channel, newest first, with all that stands against them
   t.alike(actions.toSorted(), ['abort true false', 'pause true false'])
 })
 
-test('S65 a lifted refusal is shown as lifted, with the resume that lifts it', async (t) => {
+test('S65 a lifted pause is shown with the resume that lifts it', async (t) => {
   const pause = signControl(network.id, makeControl(network.id, idOfStatement(first)))
   const resume = signControl(
     network.id,
@@ -145,21 +145,21 @@ test('S65 a lifted refusal is shown as lifted, with the resume that lifts it', a
     })
   )
   const { home } = await homeWith(t, [first, pause, resume])
-  const { controls, channels } = await dumpOf(home)
+  const { controls, channels } = await readDump(home)
   const lifted = controls.find(({ action }) => action === 'pause')
   t.alike([lifted?.lifted, lifted?.live], [true, false])
   t.alike(controls.find(({ action }) => action === 'resume')?.lifts, [idName(pause)])
   t.alike([channels[0]?.releases[0]?.paused, channels[0]?.releases[0]?.resume], [[], 1])
 })
 
-test('what waits, what is a proof, eras and revokes are all there', async (t) => {
+test('pending statements, fork proofs, eras and revocations are listed', async (t) => {
   const lone = signRelease(network.id, makeRelease(network.id, { seq: 3 }), [1])
   const one = signTrust(network.id, makeTrust({ version: 2 }), [1, 2, 3])
   const two = signTrust(network.id, makeTrust({ version: 2, issuedMs: 7 }), [1, 2, 3])
   const era = signEra(network.id, makeEra(network.id))
   const revoke = signRevoke(network.id, makeRevoke(network.id, idOf(7), { slots: [3] }))
   const { home } = await homeWith(t, [lone, era, revoke, one, two])
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.alike(
     dump.pending.map(({ id, type, code, have, need }) => [id, type, code, have, need]),
     [[idName(lone), 'release', 'THRESHOLD_NOT_MET', 1, 2]]
@@ -179,11 +179,11 @@ test('drawers, builders and organisations of a trust are shown', async (t) => {
   const founded = foundNetwork({ roles, anchors: [anchor] })
   const release = signRelease(founded.id, makeRelease(founded.id))
   const { home } = await homeWith(t, [release], founded)
-  const dump = await dumpOf(home)
-  const of = (role: string) => dump.trust!.roles.find((one) => one.role === role)!
-  t.alike(of('draw').members[0]?.draw, { root: name(anchor.root), first: 0 })
+  const dump = await readDump(home)
+  const findRole = (role: string) => dump.trust!.roles.find((one) => one.role === role)!
+  t.alike(findRole('draw').members[0]?.draw, { root: name(anchor.root), first: 0 })
   t.alike(
-    of('build')
+    findRole('build')
       .members.map(({ organisation }) => String(organisation))
       .toSorted(),
     ['org-5', 'org-6']
@@ -191,13 +191,13 @@ test('drawers, builders and organisations of a trust are shown', async (t) => {
   t.alike(
     dump.attestations.map(({ release: id, have, need }) => [id, have, need]),
     [[idName(release), 0, 2]],
-    'a release that nobody attests shows what it lacks'
+    'missing attestations are shown'
   )
 })
 
-test('the fields are those of the list: scripts of others read them', async (t) => {
+test('the top-level fields are stable', async (t) => {
   const { home } = await homeWith(t, [first])
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.alike(Object.keys(dump), [
     'schema',
     'source',
@@ -226,19 +226,19 @@ test('the fields are those of the list: scripts of others read them', async (t) 
   ])
 })
 
-test('a person gets JSON too, in which no label can repaint the terminal', async (t) => {
+test('the text output is JSON with control characters escaped', async (t) => {
   const label = 'safe\u202egnp.exe'
   const release = signRelease(network.id, makeRelease(network.id, { notes: 'x', label: '2' }))
   const era = signEra(network.id, makeEra(network.id))
   const pause = makeControl(network.id, idOfStatement(release), { reason: label })
   const { home } = await homeWith(t, [release, era, signControl(network.id, pause)])
-  const said = await node(['trust', '--home', home])
-  t.is(said.exit, 0)
-  t.ok(/^[\n -~]*$/.test(said.stdout))
-  t.is((JSON.parse(said.stdout) as TrustDump).controls[0]?.reason, label, 'and reads back whole')
+  const result = await node(['trust', '--home', home])
+  t.is(result.exit, 0)
+  t.ok(/^[\n -~]*$/.test(result.stdout))
+  t.is((JSON.parse(result.stdout) as TrustDump).controls[0]?.reason, label, 'it round-trips')
 })
 
-test('a home without statements, and one that is damaged, say so by code', async (t) => {
+test('an empty or corrupt home gives an error code', async (t) => {
   const empty = await node(['trust', '--home', await t.tmp(), '--json'])
   t.alike([empty.exit, empty.final?.code], [12, 'TRUST_GAP'])
   const { home } = await homeWith(t, [first])
@@ -247,14 +247,14 @@ test('a home without statements, and one that is damaged, say so by code', async
   t.alike([broken.exit, broken.final?.code], [12, 'BOOTSTRAP_MISMATCH'])
   const before = (await readdir(home, { recursive: true })).toSorted()
   await node(['trust', '--home', home])
-  t.alike((await readdir(home, { recursive: true })).toSorted(), before, 'nothing is set aside')
+  t.alike((await readdir(home, { recursive: true })).toSorted(), before, 'no file is moved')
 })
 
-test('the highest number of a channel outlives the release that showed it', async (t) => {
+test("a channel's highest number persists after its release is deleted", async (t) => {
   const { home } = await homeWith(t, [first, newer])
   const { rm } = await import('node:fs/promises')
   await rm(join(home, 'trusted', idName(newer)))
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.alike(
     dump.channels[0]?.releases.map(({ seq }) => seq),
     [1]
@@ -264,10 +264,10 @@ test('the highest number of a channel outlives the release that showed it', asyn
 
 const steadyClock: Clock = realClock()
 
-test('a daemon is asked first, and says the same and how its feeds fare', async (t) => {
+test('a running daemon gives the same dump plus feed states', async (t) => {
   const { home, authority } = await homeWith(t, [first, newer])
-  const files = await dumpOf(home)
-  const around = {
+  const files = await readDump(home)
+  const deps = {
     clock: steadyClock,
     identity: { pair: nodePair(1), membership: null },
     authority,
@@ -282,17 +282,17 @@ test('a daemon is asked first, and says the same and how its feeds fare', async 
     quit: async () => await Promise.resolve(null),
     machine: async () => await Promise.reject(new Error('no machine is looked at here'))
   }
-  const unasked = {
+  const unused = {
     take: async () => await Promise.reject(new Error('nothing is imported here')),
     give: async () => await Promise.reject(new Error('nothing is exported here'))
   }
-  // Cast: `trust` and `check` ask nothing of the conductor here.
-  const controlled = controlledBy({} as Node, around, unasked)
+  // `trust` does not use the node.
+  const controlled = controlledBy({} as Node, deps, unused)
   await mkdir(join(home, 'run'), { recursive: true })
   const server = new ControlServer(controlled, socketPath(join(home, 'run'), 'ctl.sock'))
   await server.ready()
   t.teardown(() => server.close())
-  const dump = await dumpOf(home)
+  const dump = await readDump(home)
   t.is(dump.source, 'daemon')
   t.alike(dump.feeds, [{ key: name(idOf(9)), state: 'forked', length: 7, peers: 2 }])
   t.alike({ ...dump, source: 'files', feeds: files.feeds }, files)

@@ -1,4 +1,4 @@
-// The configuration of a node and the plan of a release, as hands and editors leave them.
+// Tests hand-edited configs and plans: encodings, line endings and common mistakes.
 import { writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test from 'brittle'
@@ -11,20 +11,20 @@ import { readPolicyFile } from '../../lib/rollout/plan/file.ts'
 
 const asUtf16 = (text: string): Bytes => new Uint8Array(Buffer.from(`\ufeff${text}`, 'utf16le'))
 
-test('a configuration is read however it was saved, and slips say how to mend them', async (t) => {
+test('a config is read in any common encoding, and errors suggest a fix', async (t) => {
   const file = join(await t.tmp(), 'ota-node.toml')
-  const judge = async (bytes: Bytes, env = {}): Promise<string> => {
+  const parse = async (bytes: Bytes, env = {}): Promise<string> => {
     await writeFile(file, bytes)
     const { found, faults } = await judgeConfig({ file, named: true, env, flags: {} })
-    const [fault] = faults
-    if (fault !== undefined) return faultText(fault).replace(file, 'F')
+    const [error] = faults
+    if (error !== undefined) return faultText(error).replace(file, 'F')
     return `${found?.config.level} ${found?.config.channel}`
   }
   const text = 'level = "stage"\r\nchannel = "beta"\r\n'
-  t.is(await judge(asUtf16(text)), 'stage beta')
-  t.is(await judge(fromText(text.replaceAll('\n', ''))), 'stage beta')
+  t.is(await parse(asUtf16(text)), 'stage beta')
+  t.is(await parse(fromText(text.replaceAll('\n', ''))), 'stage beta')
   const peer = `10.0.0.2:4000#${'y'.repeat(52)}`
-  const slips: readonly (readonly [text: string, said: string])[] = [
+  const mistakes: readonly (readonly [text: string, said: string])[] = [
     [
       '\nlevel = \u201cstage\u201d',
       'F:2 is no TOML: invalid value; \u201c is no plain quote: write "'
@@ -51,13 +51,13 @@ test('a configuration is read however it was saved, and slips say how to mend th
     ['[swarm]\nhost = "127.0.0.1 "', 'the value is empty, or has a space at an end'],
     [`[swarm]\npeers = ["${peer}"]`, 'auto stable']
   ]
-  for (const [slip, said] of slips) {
-    const all = await judge(fromText(slip))
-    t.ok(all.includes(said), all)
-    t.absent(all.includes('secret'))
+  for (const [input, expected] of mistakes) {
+    const message = await parse(fromText(input))
+    t.ok(message.includes(expected), message)
+    t.absent(message.includes('secret'))
   }
   const env = { OTA_NODE_SWARM_PEERS: `${peer}, ${peer}`, OTA_NODE_MIRRORS_URLS: '' }
-  t.is(await judge(fromText(''), env), 'auto stable', 'a list may have spaces, or nothing in it')
+  t.is(await parse(fromText(''), env), 'auto stable', 'a list may have spaces or be empty')
 })
 
 function read(bytes: Bytes, path: string): string {
@@ -71,11 +71,11 @@ function read(bytes: Bytes, path: string): string {
   }
 }
 
-test('a plan is read however it was saved, and nothing in it is taken for something else', (t) => {
+test('a plan is read in any common encoding, and ambiguous input is rejected', (t) => {
   const plan = '{ "policy": 1,\n "plan": "short" }'
   t.is(read(asUtf16(plan), 'p.json'), '5 stages')
   t.is(read(asUtf16('policy = 1\r\nplan = "short"'), 'P.TOML'), '5 stages')
-  const slips: readonly (readonly [text: string, said: string])[] = [
+  const mistakes: readonly (readonly [text: string, said: string])[] = [
     ['{ "plan": "short",\n "plan": "urgent" }', 'p.json, line 2, column 8: key "plan" twice'],
     ['{ "plan": "Short" }', 'policy plan: must be one of standard, short, '],
     ['{ "plan": "Short" }', ', not "Short"'],
@@ -83,14 +83,14 @@ test('a plan is read however it was saved, and nothing in it is taken for someth
     ['{ "channel": "Stable" }', 'policy channel: must be small letters, digits'],
     ['{ // mine\n}', 'p.json, line 1, column 3: need a key in double quotes, have // | JSON has no']
   ]
-  for (const [slip, said] of slips) {
-    const all = read(fromText(slip), 'p.json')
-    t.ok(all.includes(said), all)
+  for (const [input, expected] of mistakes) {
+    const message = read(fromText(input), 'p.json')
+    t.ok(message.includes(expected), message)
   }
   t.ok(read(fromText('plan = short'), 'p.toml').startsWith('p.toml, line 1, column 8: is no TOML'))
 })
 
-test('a day is one of the calendar, and local like a time without a zone', async (t) => {
+test('dates must be valid and default to the local time zone', async (t) => {
   t.is(parseMoment('2026-11-21', 'it', 0), new Date(2026, 10, 21).getTime())
   t.is(parseMoment('2026-11-21 18:00', 'it', 0), new Date(2026, 10, 21, 18).getTime())
   t.is(parseMoment('2026-11-21 18:00:00 +01:00', 'it', 0), Date.UTC(2026, 10, 21, 17))

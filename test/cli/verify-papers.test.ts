@@ -1,4 +1,4 @@
-// What people and builders hand around beside statements, and trees of releases, judged offline.
+// Tests `ota-node verify` on evidence, cards, invites, certificates and release trees.
 import { cp, mkdir, writeFile } from 'node:fs/promises'
 import { join } from 'node:path'
 import test, { type TestContext } from 'brittle'
@@ -37,27 +37,27 @@ const roles = { build: { members: [5, 6], threshold: 1 }, beacon: { members: [8]
 const network = foundNetwork({ roles })
 const release = signRelease(network.id, makeRelease(network.id))
 
-async function homeOf(t: TestContext, ...statements: readonly Statement[]): Promise<string> {
+async function createHome(t: TestContext, ...statements: readonly Statement[]): Promise<string> {
   const home = await t.tmp()
   await mkdir(join(home, 'trusted'))
-  for (const one of [network.first, ...statements]) {
-    await writeFile(join(home, 'trusted', toName(idOfStatement(one))), wire(one))
+  for (const record of [network.first, ...statements]) {
+    await writeFile(join(home, 'trusted', toName(idOfStatement(record))), wire(record))
   }
   return home
 }
 
-async function fileOf(t: TestContext, bytes: Uint8Array): Promise<string> {
+async function writeTemp(t: TestContext, bytes: Uint8Array): Promise<string> {
   const path = join(await t.tmp(), 'paper')
   await writeFile(path, bytes)
   return path
 }
 
-async function judge(path: string, home: string | null = null): Promise<Said> {
-  const told = home === null ? [] : ['--home', home]
-  return await node(['verify', path, ...told, '--json'])
+async function verify(path: string, home: string | null = null): Promise<Said> {
+  const homeFlags = home === null ? [] : ['--home', home]
+  return await node(['verify', path, ...homeFlags, '--json'])
 }
 
-function first({ lines }: Said): Readonly<Record<string, unknown>> | undefined {
+function firstRow({ lines }: Said): Readonly<Record<string, unknown>> | undefined {
   return lines.find(({ tag }) => tag === 'statement')?.data
 }
 
@@ -76,7 +76,7 @@ function draft(body: EvidenceDraft['body'], fields: Partial<EvidenceDraft> = {})
 const tsS = Math.floor(testNowMs / 1_000)
 
 test('a brake, a beacon and an attestation need a key of their role', async (t) => {
-  const home = await homeOf(t, release)
+  const home = await createHome(t, release)
   const attest = { treeDigest: idOf(1), recipe: idOf(2), environment: idOf(3) }
   const beacon = { trustVersion: 1, trustId: network.id, digest: idOf(4) }
   const drafts = [
@@ -87,22 +87,22 @@ test('a brake, a beacon and an attestation need a key of their role', async (t) 
     ],
     [8, draft({ tag: 'beacon', beacon }, { subject: new Uint8Array(16) })]
   ] as const
-  for (const [n, one] of drafts) {
-    const { tag } = one.body
-    const good = signEvidence(network.id, person(n), one, tsS).wire
-    const said = await judge(await fileOf(t, good), home)
-    t.is(said.exit, 0, tag)
-    t.alike(first(said)?.['signers'], [`p${n}`], tag)
-    const stranger = signEvidence(network.id, person(9), one, tsS).wire
-    t.is((await judge(await fileOf(t, stranger), home)).final?.code, 'BAD_KEY', tag)
-    t.is((await judge(await fileOf(t, flipped(good, -1)), home)).final?.code, 'BAD_SIGNATURE', tag)
-    t.is((await judge(await fileOf(t, good))).final?.code, 'TRUST_GAP', `${tag}, by nobody's trust`)
-    const other = signEvidence(idOf(7), person(n), one, tsS).wire
-    t.is((await judge(await fileOf(t, other), home)).final?.code, 'WRONG_NETWORK', tag)
+  for (const [n, record] of drafts) {
+    const { tag } = record.body
+    const good = signEvidence(network.id, person(n), record, tsS).wire
+    const result = await verify(await writeTemp(t, good), home)
+    t.is(result.exit, 0, tag)
+    t.alike(firstRow(result)?.['signers'], [`p${n}`], tag)
+    const stranger = signEvidence(network.id, person(9), record, tsS).wire
+    t.is((await verify(await writeTemp(t, stranger), home)).final?.code, 'BAD_KEY', tag)
+    t.is((await verify(await writeTemp(t, flipped(good, -1)), home)).final?.code, 'BAD_SIGNATURE', tag)
+    t.is((await verify(await writeTemp(t, good))).final?.code, 'TRUST_GAP', `${tag} without a trust`)
+    const other = signEvidence(idOf(7), person(n), record, tsS).wire
+    t.is((await verify(await writeTemp(t, other), home)).final?.code, 'WRONG_NETWORK', tag)
   }
 })
 
-test('a dump of feed blocks may hold statements and acts, and each has its line', async (t) => {
+test('a feed dump gives one row per statement or piece of evidence', async (t) => {
   const brake = draft({
     tag: 'brake',
     brake: { reason: 'outage', severity: 0, evidence: idOf(6), note: 'x' }
@@ -113,8 +113,8 @@ test('a dump of feed blocks may hold statements and acts, and each has its line'
     wire(network.first)
   ]
   const text = `${blocks.map(toName).join('\n')}\n\nnonsense\n`
-  const said = await judge(await fileOf(t, fromText(text)))
-  const rows = said.lines.filter(({ tag }) => tag === 'statement').map(({ data }) => data)
+  const result = await verify(await writeTemp(t, fromText(text)))
+  const rows = result.lines.filter(({ tag }) => tag === 'statement').map(({ data }) => data)
   t.alike(
     rows.map(({ what, code }) => [what, code]),
     [
@@ -125,25 +125,25 @@ test('a dump of feed blocks may hold statements and acts, and each has its line'
     ]
   )
   t.ok(String(rows[3]?.['source']).endsWith(':5'), 'the line is named')
-  t.is(said.exit, 11)
+  t.is(result.exit, 11)
 })
 
-test('a card says which key made it', async (t) => {
+test('a card must be signed by its own key', async (t) => {
   const fields = { label: 'carol', key: keyOf(3), feed: idOf(3), draw: null }
   const card = encodeCard(fields, (bytes) => sign(bytes, person(3)))
-  const said = await judge(await fileOf(t, toLine(card)))
+  const result = await verify(await writeTemp(t, toLine(card)))
   t.alike(
-    [said.exit, first(said)?.['what'], first(said)?.['id']],
+    [result.exit, firstRow(result)?.['what'], firstRow(result)?.['id']],
     [0, 'card of "carol"', toName(keyOf(3))]
   )
   const broken = toText(toLine(card)).replaceAll(/.{76}/g, '$&\r\n')
-  const mailed = await judge(await fileOf(t, fromText(`\ufeff${broken}`)))
+  const mailed = await verify(await writeTemp(t, fromText(`\ufeff${broken}`)))
   t.alike(
     mailed.lines.map(({ data }) => data['id']),
-    said.lines.map(({ data }) => data['id'])
+    result.lines.map(({ data }) => data['id'])
   )
   const stolen = encodeCard(fields, (bytes) => sign(bytes, person(4)))
-  t.is((await judge(await fileOf(t, toLine(stolen)))).final?.code, 'BAD_SIGNATURE')
+  t.is((await verify(await writeTemp(t, toLine(stolen)))).final?.code, 'BAD_SIGNATURE')
 })
 
 function inviteFile(enroller = 4): Uint8Array {
@@ -164,39 +164,39 @@ function inviteFile(enroller = 4): Uint8Array {
   return encodeInviteFile({ invite, seed, join: { version: 1, trustId: network.id } })
 }
 
-test('an invite is judged by who enrols here, and by what was revoked', async (t) => {
-  const path = await fileOf(t, toLine(inviteFile()))
-  t.is((await judge(path)).exit, 0, 'by its own signature, where nothing else is known')
-  const home = await homeOf(t)
-  t.alike(first(await judge(path, home))?.['signers'], ['p4'])
-  const stranger = await fileOf(t, toLine(inviteFile(9)))
-  t.is((await judge(stranger, home)).final?.code, 'NOT_ELIGIBLE')
+test('an invite is checked against the enrol role and revocations', async (t) => {
+  const path = await writeTemp(t, toLine(inviteFile()))
+  t.is((await verify(path)).exit, 0, 'without a home, only the signature is checked')
+  const home = await createHome(t)
+  t.alike(firstRow(await verify(path, home))?.['signers'], ['p4'])
+  const stranger = await writeTemp(t, toLine(inviteFile(9)))
+  t.is((await verify(stranger, home)).final?.code, 'NOT_ELIGIBLE')
   const revoke = signRevoke(network.id, makeRevoke(network.id, nodePair(7).key))
-  const said = await judge(path, await homeOf(t, revoke))
-  t.alike([said.exit, said.final?.code], [16, 'NOT_ELIGIBLE'])
-  const cut = await fileOf(t, toLine(inviteFile().slice(0, -1)))
-  t.is((await judge(cut, home)).final?.code, 'NOT_CANONICAL')
+  const result = await verify(path, await createHome(t, revoke))
+  t.alike([result.exit, result.final?.code], [16, 'NOT_ELIGIBLE'])
+  const cut = await writeTemp(t, toLine(inviteFile().slice(0, -1)))
+  t.is((await verify(cut, home)).final?.code, 'NOT_CANONICAL')
 })
 
-test('the certificate of a node tells its slot', async (t) => {
+test('a node certificate is verified and shows its slot', async (t) => {
   const { wire: membership } = makeMembership({ network: network.id, slot: 3, node: 1 })
-  const home = await homeOf(t)
-  const said = await judge(await fileOf(t, toLine(membership)), home)
-  t.alike([said.exit, first(said)?.['what']], [0, 'certificate of slot 3'])
-  const bad = await fileOf(t, toLine(flipped(membership, -1)))
-  t.is((await judge(bad, home)).final?.code, 'BAD_SIGNATURE')
+  const home = await createHome(t)
+  const result = await verify(await writeTemp(t, toLine(membership)), home)
+  t.alike([result.exit, firstRow(result)?.['what']], [0, 'certificate of slot 3'])
+  const bad = await writeTemp(t, toLine(flipped(membership, -1)))
+  t.is((await verify(bad, home)).final?.code, 'BAD_SIGNATURE')
   const other = makeMembership({ network: network.id, slot: 3, node: 1, enroller: 9 })
-  t.is((await judge(await fileOf(t, toLine(other.wire)), home)).final?.code, 'NOT_ELIGIBLE')
+  t.is((await verify(await writeTemp(t, toLine(other.wire)), home)).final?.code, 'NOT_ELIGIBLE')
 })
 
-test('a secret key is nothing to hand around', async (t) => {
+test('a secret key file is rejected', async (t) => {
   const key = concat([fromText('upswell/key/1'), new Uint8Array(64)])
-  const said = await judge(await fileOf(t, toLine(key)))
-  t.alike([said.exit, said.final?.code], [11, 'WRONG_TYPE'])
-  t.ok(said.final?.hint?.includes('.card'))
+  const result = await verify(await writeTemp(t, toLine(key)))
+  t.alike([result.exit, result.final?.code], [11, 'WRONG_TYPE'])
+  t.ok(result.final?.hint?.includes('.card'))
 })
 
-/** A home whose one release has the tree of `fixtures/apps/good`, laid out as installed. */
+/** Creates a home with `fixtures/apps/good` installed as its only release. */
 async function installed(
   t: TestContext
 ): Promise<{ readonly home: string; readonly tree: string }> {
@@ -208,48 +208,48 @@ async function installed(
     bytes: bytesOf(manifest)
   }
   const good = signRelease(network.id, makeRelease(network.id, { artifacts: [artifact] }))
-  const home = await homeOf(t, good)
+  const home = await createHome(t, good)
   const tree = join(home, 'versions', toName(idOfStatement(good)))
   await cp('fixtures/apps/good', tree, { recursive: true })
   return { home, tree }
 }
 
-test('a version folder tells which release it is, by its bytes alone', async (t) => {
+test('a version folder is matched to its release by content', async (t) => {
   const { home, tree } = await installed(t)
-  const here = await judge(tree)
-  t.is(here.exit, 0, 'the home it lies in is asked')
+  const here = await verify(tree)
+  t.is(here.exit, 0, 'the enclosing home is used')
   const [found] = here.final!.data['releases'] as readonly Readonly<Record<string, unknown>>[]
   t.alike([found?.['label'], found?.['platform']], ['1.0.0', 'linux-x64'])
-  const elsewhere = await judge('fixtures/apps/good', home)
-  t.is(elsewhere.exit, 0, 'a build of one’s own as well')
+  const elsewhere = await verify('fixtures/apps/good', home)
+  t.is(elsewhere.exit, 0, 'a local build also matches')
   const text = await node(['verify', tree])
   t.ok(
     /^ok {2}tree \w{8} {2}is release \w{8} {2}stable 1.1 "1.0.0" {2}linux-x64\n$/.test(text.stdout)
   )
 })
 
-test('a changed byte, a file more, and another release’s name are refused', async (t) => {
+test('a changed file, an extra file and a misnamed folder are rejected', async (t) => {
   const { home, tree } = await installed(t)
   await writeFile(join(tree, 'extra.txt'), 'x')
-  const more = await judge(tree)
+  const more = await verify(tree)
   t.alike([more.exit, more.final?.code], [15, 'HASH_MISMATCH'])
   t.ok(more.final?.message?.includes('for which it is named'))
   const second = await installed(t)
   await writeFile(join(second.tree, 'server.js'), 'process.exit(1)\n')
-  t.is((await judge(second.tree)).final?.code, 'HASH_MISMATCH')
+  t.is((await verify(second.tree)).final?.code, 'HASH_MISMATCH')
   const renamed = join(home, 'versions', toName(idOf(5)))
   await cp('fixtures/apps/good', renamed, { recursive: true })
-  t.is((await judge(renamed)).final?.code, 'HASH_MISMATCH', 'the tree of another release')
-  const crashing = await judge('fixtures/apps/crashing', home)
+  t.is((await verify(renamed)).final?.code, 'HASH_MISMATCH', 'the tree of another release')
+  const crashing = await verify('fixtures/apps/crashing', home)
   t.ok(crashing.final?.message?.includes('that of any of the 1 trees known here'))
 })
 
-test('what no tree may hold is BAD_TREE, and a tree needs a home beside it', async (t) => {
+test('an invalid path is BAD_TREE, and verifying a tree needs a home', async (t) => {
   const { home, tree } = await installed(t)
   await mkdir(join(tree, 'aux'))
   await writeFile(join(tree, 'aux', 'bad\nname'), 'x')
-  const bad = await judge(tree, home)
+  const bad = await verify(tree, home)
   t.alike([bad.exit, bad.final?.code], [15, 'BAD_TREE'])
-  const alone = await judge('fixtures/apps/good')
+  const alone = await verify('fixtures/apps/good')
   t.alike([alone.exit, alone.final?.code], [2, 'USAGE'])
 })

@@ -1,4 +1,4 @@
-// What `status` and `why` print, for a person at a terminal.
+// Tests the text output of `status` and `why`.
 import test from 'brittle'
 import { DAY, MINUTE } from '../../lib/base/units.ts'
 import { sentenceOf } from '../../lib/cli/node/words/alarms.ts'
@@ -17,7 +17,7 @@ const release = (letter: string, label: string) => ({
   seq: 2
 })
 
-/** A node that was just started and knows nothing. */
+/** The status of a newly started node. */
 const fresh: NodeStatus = {
   network: 'n'.repeat(52),
   name: null,
@@ -64,7 +64,7 @@ function row(view: NodeStatus, name: string): string | undefined {
   return line?.slice(name.length).trim()
 }
 
-test('a node that knows nothing yet says so', (t) => {
+test('a new node shows an empty status', (t) => {
   t.alike(statusLines(fresh), [
     'network  not known yet  nnnnnnnn',
     'running  nothing',
@@ -74,7 +74,7 @@ test('a node that knows nothing yet says so', (t) => {
   ])
 })
 
-test('a node in its trial shows what runs, the way back and its app', (t) => {
+test('a node in a trial shows its release, rollback target and app', (t) => {
   const view: NodeStatus = {
     ...fresh,
     name: 'demo',
@@ -99,13 +99,13 @@ test('a node in its trial shows what runs, the way back and its app', (t) => {
   } as const
   const rows = statusLines({ ...view, app }).join('\n')
   t.ok(rows.includes('0 requests cut, unwell: its probes fail, see log/app.log of the home'))
-  t.ok(rows.includes('says: db is \\u{1b}[2Jaway'), 'its own words, and nothing else of it')
+  t.ok(rows.includes('says: db is \\u{1b}[2Jaway'), 'app status text is escaped')
   t.ok(row(view, 'trust')?.startsWith('3, expires 2025-11-'))
   t.ok(row(view, 'trust')?.endsWith(', 41 days left'))
-  const over = { ...trust, expiresMs: nowMs }
-  t.ok(row({ ...view, trust: over }, 'trust')?.endsWith(', expired'))
+  const expired = { ...trust, expiresMs: nowMs }
+  t.ok(row({ ...view, trust: expired }, 'trust')?.endsWith(', expired'))
   t.is(row(view, 'address'), '127.0.0.1:9#key')
-  t.is(row(view, 'next'), undefined, 'what is not there has no line')
+  t.is(row(view, 'next'), undefined, 'absent values have no row')
   t.is(
     row({ ...view, app: { pid: null, restarts: 3, lost: 2 } }, 'app'),
     'not running, 3 restarts, 2 requests cut'
@@ -137,7 +137,7 @@ test('a hold, a fork, a quarantine and every alarm are shown', (t) => {
 const freshLine = (freshness: StatusView['freshness']): string | undefined =>
   row({ ...fresh, trust, freshness }, 'freshness')
 
-test('S37 how fresh the news is, and what beacons name that nobody shows', (t) => {
+test('S37 freshness and withheld statements are shown', (t) => {
   const of = (state: StatusView['freshness']['state'], ageMs: number | null) =>
     freshLine({ state, ageMs, claim: null })
   t.is(of('none', null), 'none: no beacon is listed, the expiry of the trust alone counts')
@@ -159,17 +159,17 @@ test('S37 how fresh the news is, and what beacons name that nobody shows', (t) =
   )
 })
 
-test('S103 a node is told that its slot is doubled, and what to do', (t) => {
+test('S103 a doubled slot is shown with a remedy', (t) => {
   const slot = { slot: 3, invite: 'i'.repeat(52), state: 'held', reason: '' } as const
   t.is(row({ ...fresh, slot }, 'slot'), '3 of invite iiiiiiii')
   const doubled = row({ ...fresh, slot: { ...slot, state: 'doubled' } }, 'slot')
   t.ok(doubled?.includes('another node claims it too'), doubled)
   t.ok(doubled?.includes('join with another --slot'))
-  const gone = { ...slot, state: 'refused', reason: 'slot 3 of the invite is revoked' } as const
-  t.ok(row({ ...fresh, slot: gone }, 'slot')?.endsWith('slot 3 of the invite is revoked'))
+  const revoked = { ...slot, state: 'refused', reason: 'slot 3 of the invite is revoked' } as const
+  t.ok(row({ ...fresh, slot: revoked }, 'slot')?.endsWith('slot 3 of the invite is revoked'))
 })
 
-test('the worst state has its line even where no alarm names it', (t) => {
+test('the worst state is shown once, with or without an alarm', (t) => {
   const held = row({ ...fresh, worst: 'HELD' }, 'alarm')
   t.is(held, `HELD: ${sentenceOf('HELD')}`)
   const once = statusLines({ ...fresh, worst: 'TRUST_FORK', alarms: ['TRUST_FORK'] })
@@ -216,14 +216,14 @@ const why: WhyView = {
   nextAtMs: null
 }
 
-test('a release that waits behind another has its line in status and in why', (t) => {
+test('a queued release appears in status and why', (t) => {
   const queued = { release: 'e'.repeat(52), label: '3.0.0', text: 'waits behind 2.0.0' }
   t.is(row({ ...fresh, queued }, 'queued'), '3.0.0  eeeeeeee  waits behind 2.0.0')
   const [, next] = whyLines({ ...why, queued }, { long: false })
   t.is(next, 'next: 3.0.0  eeeeeeee  waits behind 2.0.0')
 })
 
-test('why is one sentence, and then every condition in the order it is checked', (t) => {
+test('why prints a summary, then each condition in evaluation order', (t) => {
   t.alike(whyLines(why, { long: true }), [
     'waiting: 1 of 2 signatures',
     '  ok  trust stands',
@@ -246,7 +246,7 @@ test('why is one sentence, and then every condition in the order it is checked',
 const hostile = '\u001b[2J\u202e1.0\nrunning  9.9.9\u200b'
 const escaped = '\\u{1b}[2J\\u{202e}1.0\\nrunning  9.9.9\\u{200b}'
 
-test('what signers wrote cannot repaint the terminal or forge a line', (t) => {
+test('text from signers cannot inject terminal escapes or lines', (t) => {
   const named = { ...release('b', hostile) }
   const counts = { treated: 0, good: 0, failed: 0, controls: 0, e: 1, reasons: [hostile] }
   const place = { phase: 'filling', stage: 1, stages: 1, widthPpm: 0 }
@@ -256,7 +256,7 @@ test('what signers wrote cannot repaint the terminal or forge a line', (t) => {
   // Name, three releases, the rollout and its reason.
   t.is(lines.filter((line) => line.includes(escaped)).length, 6)
   t.alike(lines.filter((line) => line.startsWith('running')).length, 1)
-  const told = whyLines(
+  const output = whyLines(
     {
       ...why,
       sentence: `ready: ${hostile}`,
@@ -264,23 +264,23 @@ test('what signers wrote cannot repaint the terminal or forge a line', (t) => {
     },
     { long: false }
   )
-  t.alike(told, [`ready: ${escaped}`, `  no  ${escaped}`])
-  const all = [...lines, ...told].join('')
+  t.alike(output, [`ready: ${escaped}`, `  no  ${escaped}`])
+  const all = [...lines, ...output].join('')
   t.absent(/[\p{Cc}\p{Cf}]/u.test(all), 'no control or format character is left')
 })
 
-test('bytes on their way have a line: how many, how fast, from how many, how long', (t) => {
-  const coming = { release: 'b'.repeat(52), route: 'patch', bytes: 4_500_000, peers: 3 }
-  const fetch = { ...coming, bytesNeeded: 12_300_000, rate: 1_200_000, msLeft: 6_500 }
-  const told = (more: Partial<typeof fetch>) =>
-    row({ ...fresh, fetch: { ...fetch, ...more } }, 'fetching')
-  t.is(told({}), '4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left')
+test('a download shows its size, rate, peers and remaining time', (t) => {
+  const progress = { release: 'b'.repeat(52), route: 'patch', bytes: 4_500_000, peers: 3 }
+  const fetch = { ...progress, bytesNeeded: 12_300_000, rate: 1_200_000, msLeft: 6_500 }
+  const output = (overrides: Partial<typeof fetch>) =>
+    row({ ...fresh, fetch: { ...fetch, ...overrides } }, 'fetching')
+  t.is(output({}), '4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left')
   t.ok(row({ ...fresh, fetch: { ...fetch, rate: 0, msLeft: null } }, 'fetching')?.endsWith('now'))
-  t.ok(told({ bytes: 12_300_000 })?.includes('all here'))
-  t.ok(told({ route: 'index' })?.includes('cheapest way'))
+  t.ok(output({ bytes: 12_300_000 })?.includes('all here'))
+  t.ok(output({ route: 'index' })?.includes('cheapest way'))
 })
 
-test('what holds the app, what a shadow found and the way back have lines of their own', (t) => {
+test('isolation, limits, shadow results and rollback options are shown', (t) => {
   const nothing = { value: null, by: 'nothing' } as const
   const machine: NonNullable<NodeStatus['machine']> = {
     user: null,
@@ -305,24 +305,24 @@ test('what holds the app, what a shadow found and the way back have lines of the
   t.is(row(view, 'limits'), 'memory 512.0 MB by cgroup')
   t.is(row(view, 'parameters'), 'rate 5')
   const changes = [{ name: 'rate', from: '5', to: '6' }]
-  const told = whyLines(
+  const output = whyLines(
     { ...why, conditions: [], params: { changes, refused: null } },
     { long: false }
   )
-  t.ok(told.includes('parameter rate becomes 6, is 5'))
+  t.ok(output.includes('parameter rate becomes 6, is 5'))
   t.is(row(view, 'shadow'), 'shadow pass, phone-home unavailable')
   t.ok(statusLines(view).some((line) => line.endsWith('a \\u{1b}[31mred line')))
-  const back = (wayBack: StatusView['wayBack']) =>
+  const rollbackRow = (wayBack: StatusView['wayBack']) =>
     row({ ...view, previous: release('a', '1.0.0'), wayBack }, 'way back')
-  t.is(back('code'), '1.0.0  aaaaaaaa  (epoch 1 seq 2)')
-  t.ok(back('snapshot')?.endsWith(', with the state made back'))
-  t.ok(back('none')?.endsWith(', only with --accept-loss'))
+  t.is(rollbackRow('code'), '1.0.0  aaaaaaaa  (epoch 1 seq 2)')
+  t.ok(rollbackRow('snapshot')?.endsWith(', with the state made back'))
+  t.ok(rollbackRow('none')?.endsWith(', only with --accept-loss'))
   const held = { ...machine, user: 'relay', overridden: false, limits: null, shadow: [] }
   t.is(row({ ...view, machine: held }, 'isolation'), 'user relay')
   t.is(row({ ...view, machine: held }, 'limits'), undefined)
 })
 
-test('a pin, a skip, labels and a hold with its end are shown', (t) => {
+test('pins, skips, labels and timed holds are shown', (t) => {
   const hold = { untilMs: nowMs + DAY, reason: 'fair\u0007' }
   const view: NodeStatus = {
     ...fresh,
