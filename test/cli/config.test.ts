@@ -56,15 +56,15 @@ test('unknown keys and invalid values are reported with their key and origin', a
   t.is(await configError(unknown), `swarm.ports (${unknown}:2): unknown key, did you mean "port"?`)
   const invalid = await writeConfig(t, 'level = "later"\n')
   const output = await configError(invalid)
-  t.is(output, `level (${invalid}:1): the value is "auto", "stage" or "notify", got "later"`)
+  t.is(output, `level (${invalid}:1): the value must be "auto", "stage" or "notify", got "later"`)
   const bare = await writeConfig(t, '[app]\nstartTimeout = 30\n')
-  const expected = 'the value is a duration in quotes, as "90s" or "10m"'
+  const expected = 'the value must be a duration in quotes, such as "90s" or "10m"'
   t.is(await configError(bare), `app.startTimeout (${bare}:2): ${expected}, got 30`)
   const badMirror = await writeConfig(t, '[mirrors]\nurls = ["https://a.example/m", "m"]\n')
   const mirrorError = '"m" is no address of a mirror, as https://HOST/PATH'
   t.is(await configError(badMirror), `mirrors.urls.1 (${badMirror}:2): ${mirrorError}`)
   const broken = await writeConfig(t, 'level = \n')
-  t.ok((await configError(broken)).startsWith(`${broken}:1 is no TOML: `))
+  t.ok((await configError(broken)).startsWith(`${broken}:1 is not valid TOML: `))
   const fine = await writeConfig(t, '')
   const port = { env: { OTA_NODE_SWARM_PORT: '70000' } }
   t.ok((await configError(fine, port)).startsWith('swarm.port (environment): '))
@@ -149,7 +149,7 @@ test('all errors are reported together, each with its line and key', async (t) =
   ])
   const text = messages.join('\n')
   t.ok(text.includes('unknown key, did you mean "channel"?'))
-  t.ok(text.includes('this machine knows no time zone "Europe/Atlantis"'))
+  t.ok(text.includes('unknown time zone "Europe/Atlantis"'))
   t.ok(text.includes('the variable NODE_OPTIONS is reserved'))
   t.ok((await configError(file)).includes('(and 15 more)'), await configError(file))
 })

@@ -74,7 +74,7 @@ test('loose permissions fail, with a command to fix them', (t) => {
   t.is(finding({ mode: 0o750 })?.next, `run: chmod go-rwx ${keys}`)
   t.is(finding({ mode: 0o755, needs: 'write' })?.state, 'ok')
   t.is(finding({ mode: 0o775, needs: 'write' })?.state, 'fail')
-  t.ok(finding({ kind: 'link', mode: 0o777 })?.text.includes('is a link'))
+  t.ok(finding({ kind: 'link', mode: 0o777 })?.text.includes('is a symlink'))
 })
 
 test('free space is compared with what the next install needs', (t) => {
@@ -201,7 +201,7 @@ test('doctor checks a real home without a daemon and exits with 1 on failure', a
     .map(({ data }) => data as unknown as Finding)
   const modes = findings.find(({ id }) => id === 'modes')
   t.is(modes?.state, 'fail')
-  t.ok(modes?.text.startsWith('daemon/keys/node is open to others'))
+  t.ok(modes?.text.startsWith('daemon/keys/node is accessible to others'))
   t.ok(findings.some(({ id, state }) => id === 'daemon' && state === 'warn'))
   const isOk = (name: string) => findings.some(({ id, state }) => id === name && state === 'ok')
   t.ok(isOk('addons') && isOk('packages'), 'the installation is checked')

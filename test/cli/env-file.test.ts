@@ -47,7 +47,7 @@ test('envFile overrides app.env, and config show masks both', async (t) => {
   const file = join(home, 'ota-node.toml')
   const from = { file, named: true, env: {}, flags: {} }
   writeFileSync(file, '[app]\nenv = { PIN = 1234 }\n')
-  await t.exception(readConfig(from), /the value is text in quotes$/)
+  await t.exception(readConfig(from), /the value must be text in quotes$/)
   writeFileSync(file, '[app]\nenvFile = "app.env"\nenv = { A = "hidden-1", B = "hidden-2" }\n')
   await t.exception(readConfig(from), /app\.envFile .*ENOENT/)
   writeFileSync(join(home, 'app.env'), 'B=hidden-3\n')

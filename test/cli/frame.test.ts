@@ -142,15 +142,15 @@ test('an unknown flag or command is rejected with a suggestion', async (t) => {
 test('each usage error has a specific message', async (t) => {
   const cases: readonly [readonly string[], string][] = [
     [['pack'], 'pack needs DIR'],
-    [['pack', 'a', 'b'], 'pack takes DIR and no more, got "b"'],
-    [['keys', 'new', 'x'], 'keys new takes no words beside its flags, got "x"'],
+    [['pack', 'a', 'b'], 'pack takes only DIR, got "b"'],
+    [['keys', 'new', 'x'], 'keys new takes no arguments, got "x"'],
     [['keys', 'new'], '--label is missing'],
     [['keys', 'new', '--label'], '--label needs a value'],
     [['pack', 'a', '--json=1'], '--json takes no value'],
     [['pack', 'a', '--output', 'b', '--output', 'c'], '--output is given 2 times'],
-    [['pack', 'a', '--', 'b'], 'pack takes nothing behind --'],
-    [['pack', 'a', '--timeout', '5'], '--timeout is a duration, got "5"'],
-    [['fail', 'ask'], 'this asks for a confirmation and there is no terminal']
+    [['pack', 'a', '--', 'b'], 'pack takes no arguments after --'],
+    [['pack', 'a', '--timeout', '5'], '--timeout must be a duration, got "5"'],
+    [['fail', 'ask'], 'confirmation is required but there is no terminal']
   ]
   for (const [argv, message] of cases) {
     const { exit, stderr } = await run(...argv)
@@ -165,9 +165,9 @@ test('arguments after -- are passed through, including flags', async (t) => {
 })
 
 test('without a command, usage is printed and the exit code is 2', async (t) => {
-  const stderr = 'Usage: ota-test\n\nota-test: error: no command is given\n'
+  const stderr = 'Usage: ota-test\n\nota-test: error: no command given\n'
   t.alike(await run(), { exit: 2, stdout: '', stderr })
-  t.is((await run('--quiet')).stderr, 'ota-test: error: no command is given\n')
+  t.is((await run('--quiet')).stderr, 'ota-test: error: no command given\n')
 })
 
 test('help and version print to stdout and exit with 0', async (t) => {

@@ -130,7 +130,7 @@ test('a home cannot join a second network', async (t) => {
   const before = await readFile(join(home, 'ota-node.toml'), 'utf8')
   const result = await node(['join', joinOf(other), '--home', home, '--json'])
   t.alike([result.exit, result.final?.code], [2, 'CONFIG_INVALID'])
-  t.ok(result.final?.hint?.includes('a home of its own'))
+  t.ok(result.final?.hint?.includes('a separate home'))
   t.is(await readFile(join(home, 'ota-node.toml'), 'utf8'), before)
   const usedHome = await t.tmp()
   await mkdir(join(usedHome, 'trusted'))

@@ -53,6 +53,6 @@ test('an offline node gets each release as a file', { timeout: 400_000 }, async 
   await ana(['export', '-o', desk.file('r3.bundle')])
   await shop(['import', desk.file('r3.bundle')])
   t.ok((await shop(['apply'])).includes('waits behind 2.0.0'))
-  t.ok((await shop(['apply', '--now'])).includes('starts here now'))
+  t.ok((await shop(['apply', '--now'])).includes('starts now'))
   await waitForVersion('3.0.0')
 })

@@ -209,7 +209,7 @@ test('--patch-memory must be a valid, sufficient size', async (t) => {
   t.is(errorOf(little), 'patches need 116 MiB of memory or more')
   const invalid = await pack('--patch-memory', 'much')
   t.is(invalid.exit, 2)
-  t.is(errorOf(invalid), '--patch-memory is a size, got "much"')
+  t.is(errorOf(invalid), '--patch-memory must be a size, got "much"')
   t.is((await pack('--patch-memory', '512M')).exit, 0)
   t.is((await pack('--patch-memory', '1G')).exit, 0)
   for (let i = 0; i < 1_100; i += 1) writeFileSync(signers.file(`build/${i}`), '')

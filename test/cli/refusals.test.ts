@@ -37,7 +37,7 @@ test('a wrong build, a reused number, a wrong file and an unknown key are reject
   t.ok(hintOf(noPassphrase).includes('--passphrase-fd'))
   const unconfirmed = await signers.run('c', 'sign', 'r1.req', '--passphrase-fd', '3')
   t.is(unconfirmed.exit, 2)
-  t.is(hintOf(unconfirmed), 'read what it says, then give --yes')
+  t.is(hintOf(unconfirmed), 'review the output, then pass --yes')
 
   await signers.newKey('d')
   const unknownKey = await signers.run('d', 'sign', 't1.req', ...args)

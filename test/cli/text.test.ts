@@ -3,7 +3,8 @@ import test from 'brittle'
 import type { Bytes } from '../../lib/base/bytes.ts'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { formatSize } from '../../lib/base/units.ts'
-import { amount, escapeText, findByName, table } from '../../lib/cli/frame/text.ts'
+import { amount, escapeText, table } from '../../lib/cli/frame/text.ts'
+import { findByName } from '../../lib/trust/find-by-name.ts'
 import {
   formatDuration,
   formatShare,
@@ -38,7 +39,7 @@ test('durations require a unit', (t) => {
   for (const text of ['', '5', 's', '-1s', '1w', '1 s', '1e3s', '99999999999999999d']) {
     t.is(
       usageError(() => parseDuration(text, '--for')),
-      `--for is a duration, got "${text}"`
+      `--for must be a duration, got "${text}"`
     )
   }
 })
@@ -51,7 +52,7 @@ test('ambiguous and out-of-range shares are rejected (S57)', (t) => {
   t.is(parseShare('1', 'share'), 10_000)
   t.ok(usageError(() => parseShare('0.1', 'share')).includes('between 0 and 1 is refused'))
   for (const text of ['150', 'NaN', '', '-1', '5%%', '1e1']) {
-    t.ok(usageError(() => parseShare(text, 'share')).includes('is a share from 0 to 100'), text)
+    t.ok(usageError(() => parseShare(text, 'share')).includes('must be a percentage from 0 to 100'), text)
   }
 })
 

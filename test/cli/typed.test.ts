@@ -27,28 +27,28 @@ test('a config is read in any common encoding, and errors suggest a fix', async 
   const mistakes: readonly (readonly [text: string, said: string])[] = [
     [
       '\nlevel = \u201cstage\u201d',
-      'F:2 is no TOML: invalid value; \u201c is no plain quote: write "'
+      'F:2 is not valid TOML: invalid value; \u201c is no plain quote: write "'
     ],
-    ['level = stage', 'F:1 is no TOML: invalid value; put a text in quotes, as KEY = "VALUE"'],
+    ['level = stage', 'F:1 is not valid TOML: invalid value; put strings in quotes: KEY = "VALUE"'],
     [
       '[policy]\nbuild = yes',
-      'F:2 is no TOML: invalid value; write true or false, in small letters'
+      'F:2 is not valid TOML: invalid value; write true or false in lower case'
     ],
     ['[limits]\nupload = 1,000', 'write a number as 1000000 or 1_000_000'],
     ['// shop\nlevel = "auto"', 'a comment begins with #'],
-    ['level = "auto"\nlevel = "stage"', 'F:2 is no TOML: '],
+    ['level = "auto"\nlevel = "stage"', 'F:2 is not valid TOML: '],
     ['level = "auto\u200b"', 'got "auto<U+200B>"'],
-    ['[policy]\njitter = "2 h"', 'a duration in quotes, as "90s" or "10m", got "2 h"'],
+    ['[policy]\njitter = "2 h"', 'a duration in quotes, such as "90s" or "10m", got "2 h"'],
     [
       '[policy]\nstrike = ["example.test"]',
-      'policy.strike.0 (F:2): a destination is tcp:HOST:PORT'
+      'policy.strike.0 (F:2): a destination must be tcp:HOST:PORT'
     ],
-    ['[swarm]\npeers = ["10.0.0.2:4000"]', 'swarm.peers.0 (F:2): a peer is HOST:PORT#KEY'],
-    ['[app]\nlevel = "stage"', 'unknown key here: it stands above the first [table]'],
+    ['[swarm]\npeers = ["10.0.0.2:4000"]', 'swarm.peers.0 (F:2): a peer must be HOST:PORT#KEY'],
+    ['[app]\nlevel = "stage"', 'unknown key here: it belongs above the first [table]'],
     ['port = 1', 'port (F:1): unknown key here: it belongs to [swarm]'],
     ['[mirrors]\nurls = ["ftp://me:secret@a.example/m"]', 'mirrors.urls.0 (F:2): '],
-    ['[swarm]\nbootstrap = ["none"]', 'swarm.bootstrap.0 (F:2): an address is HOST:PORT'],
-    ['[swarm]\nhost = "127.0.0.1 "', 'the value is empty, or has a space at an end'],
+    ['[swarm]\nbootstrap = ["none"]', 'swarm.bootstrap.0 (F:2): an address must be HOST:PORT'],
+    ['[swarm]\nhost = "127.0.0.1 "', 'the value is empty, or starts or ends with a space'],
     [`[swarm]\npeers = ["${peer}"]`, 'auto stable']
   ]
   for (const [input, expected] of mistakes) {
@@ -87,7 +87,7 @@ test('a plan is read in any common encoding, and ambiguous input is rejected', (
     const message = read(fromText(input), 'p.json')
     t.ok(message.includes(expected), message)
   }
-  t.ok(read(fromText('plan = short'), 'p.toml').startsWith('p.toml, line 1, column 8: is no TOML'))
+  t.ok(read(fromText('plan = short'), 'p.toml').startsWith('p.toml, line 1, column 8: is not valid TOML'))
 })
 
 test('dates must be valid and default to the local time zone', async (t) => {
@@ -95,6 +95,6 @@ test('dates must be valid and default to the local time zone', async (t) => {
   t.is(parseMoment('2026-11-21 18:00', 'it', 0), new Date(2026, 10, 21, 18).getTime())
   t.is(parseMoment('2026-11-21 18:00:00 +01:00', 'it', 0), Date.UTC(2026, 10, 21, 17))
   for (const text of ['2026-02-30', '2026-02-30T10:00Z', '21.11.2026', '2026-11-21 6pm']) {
-    await t.exception(() => parseMoment(text, 'it', 0), /it is a time, got/, text)
+    await t.exception(() => parseMoment(text, 'it', 0), /it must be a time, got/, text)
   }
 })

@@ -263,7 +263,7 @@ test('a missing path, an empty folder and unrecognized files are errors', async 
   const invalid = await createFolder(t, { empty: '', binary: Uint8Array.of(0, 1, 2) })
   const result = await node(['verify', invalid, '--json'])
   t.alike([result.exit, result.final?.code], [11, 'NOT_CANONICAL'])
-  t.ok(result.final?.hint?.startsWith('need a statement'))
+  t.ok(result.final?.hint?.startsWith('expected a statement'))
 })
 
 test('verify does not modify the home', async (t) => {

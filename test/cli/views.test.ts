@@ -88,7 +88,7 @@ test('a node in a trial shows its release, rollback target and app', (t) => {
   }
   t.is(row(view, 'network'), 'demo  nnnnnnnn')
   t.is(row(view, 'running'), '2.0.0  bbbbbbbb  (epoch 1 seq 2)')
-  t.is(row(view, 'way back'), '1.0.0  aaaaaaaa  (epoch 1 seq 2)')
+  t.is(row(view, 'rollback'), '1.0.0  aaaaaaaa  (epoch 1 seq 2)')
   t.is(row(view, 'app'), 'pid 4711, 1 restart, 0 requests cut')
   const app = {
     pid: 4711,
@@ -98,7 +98,7 @@ test('a node in a trial shows its release, rollback target and app', (t) => {
     says: 'db is \u001b[2Jaway'
   } as const
   const rows = statusLines({ ...view, app }).join('\n')
-  t.ok(rows.includes('0 requests cut, unwell: its probes fail, see log/app.log of the home'))
+  t.ok(rows.includes('0 requests cut, unhealthy: its probes fail, see log/app.log in the home'))
   t.ok(rows.includes('says: db is \\u{1b}[2Jaway'), 'app status text is escaped')
   t.ok(row(view, 'trust')?.startsWith('3, expires 2025-11-'))
   t.ok(row(view, 'trust')?.endsWith(', 41 days left'))
@@ -140,22 +140,22 @@ const freshLine = (freshness: StatusView['freshness']): string | undefined =>
 test('S37 freshness and withheld statements are shown', (t) => {
   const of = (state: StatusView['freshness']['state'], ageMs: number | null) =>
     freshLine({ state, ageMs, claim: null })
-  t.is(of('none', null), 'none: no beacon is listed, the expiry of the trust alone counts')
+  t.is(of('none', null), 'none: no beacon is listed, only the trust expiry applies')
   t.is(of('fresh', 3 * MINUTE), 'fresh 3 min')
   t.is(of('stale', 90 * MINUTE), 'stale 1.5 h')
   t.is(of('frozen', 2 * DAY), 'frozen 2 d')
-  t.is(of('frozen', null), 'frozen no beacon heard yet')
+  t.is(of('frozen', null), 'frozen no beacon received yet')
   t.is(of('expired', null), 'expired with the trust')
   const claim = { code: 'TRUST_WITHHELD', by: ['b1', 'b2'], majority: true, trustVersion: 9 }
   const withheld = freshLine({ state: 'fresh', ageMs: 0, claim })
   t.is(
     withheld,
-    'fresh 0 ms; b1, b2 names trust 9 that no peer shows: nothing is installed until it is shown'
+    'fresh 0 ms; b1, b2 announced trust 9 that no peer provides: installs are blocked meanwhile'
   )
   const lone = { ...claim, code: 'WITHHELD', by: ['b\u202e1'], majority: false }
   t.is(
     freshLine({ state: 'fresh', ageMs: 0, claim: lone }),
-    'fresh 0 ms; b\\u{202e}1 names statements that no peer shows'
+    'fresh 0 ms; b\\u{202e}1 announced statements that no peer provides'
   )
 })
 
@@ -275,9 +275,9 @@ test('a download shows its size, rate, peers and remaining time', (t) => {
   const output = (overrides: Partial<typeof fetch>) =>
     row({ ...fresh, fetch: { ...fetch, ...overrides } }, 'fetching')
   t.is(output({}), '4.5 MB of 12.3 MB by patch, 1.2 MB/s from 3 peers, 7 s left')
-  t.ok(row({ ...fresh, fetch: { ...fetch, rate: 0, msLeft: null } }, 'fetching')?.endsWith('now'))
-  t.ok(output({ bytes: 12_300_000 })?.includes('all here'))
-  t.ok(output({ route: 'index' })?.includes('cheapest way'))
+  t.ok(row({ ...fresh, fetch: { ...fetch, rate: 0, msLeft: null } }, 'fetching')?.endsWith('stalled'))
+  t.ok(output({ bytes: 12_300_000 })?.includes('downloaded'))
+  t.ok(output({ route: 'index' })?.includes('download method'))
 })
 
 test('isolation, limits, shadow results and rollback options are shown', (t) => {
@@ -297,11 +297,11 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
     rehearsal: { shadow: 'pass', phoneHome: 'unavailable' },
     machine
   }
-  t.is(row(view, 'way back'), 'none: no version before it is kept')
-  t.is(row(view, 'generation'), '7-3, made as abababababababab')
+  t.is(row(view, 'rollback'), 'none: no previous version is kept')
+  t.is(row(view, 'generation'), '7-3, initial digest abababababababab')
   t.is(row(view, 'rehearsal'), 'shadow pass, phone-home unavailable')
-  t.is(row(view, 'command'), 'the operator’s, in place of the release’s')
-  t.is(row(view, 'isolation'), 'none: app and daemon are one user')
+  t.is(row(view, 'command'), 'overridden by the operator')
+  t.is(row(view, 'isolation'), 'none: app and daemon share a user')
   t.is(row(view, 'limits'), 'memory 512.0 MB by cgroup')
   t.is(row(view, 'parameters'), 'rate 5')
   const changes = [{ name: 'rate', from: '5', to: '6' }]
@@ -309,13 +309,13 @@ test('isolation, limits, shadow results and rollback options are shown', (t) => 
     { ...why, conditions: [], params: { changes, refused: null } },
     { long: false }
   )
-  t.ok(output.includes('parameter rate becomes 6, is 5'))
+  t.ok(output.includes('parameter rate changes from 5 to 6'))
   t.is(row(view, 'shadow'), 'shadow pass, phone-home unavailable')
   t.ok(statusLines(view).some((line) => line.endsWith('a \\u{1b}[31mred line')))
   const rollbackRow = (wayBack: StatusView['wayBack']) =>
-    row({ ...view, previous: release('a', '1.0.0'), wayBack }, 'way back')
+    row({ ...view, previous: release('a', '1.0.0'), wayBack }, 'rollback')
   t.is(rollbackRow('code'), '1.0.0  aaaaaaaa  (epoch 1 seq 2)')
-  t.ok(rollbackRow('snapshot')?.endsWith(', with the state made back'))
+  t.ok(rollbackRow('snapshot')?.endsWith(', with the state converted back'))
   t.ok(rollbackRow('none')?.endsWith(', only with --accept-loss'))
   const held = { ...machine, user: 'relay', overridden: false, limits: null, shadow: [] }
   t.is(row({ ...view, machine: held }, 'isolation'), 'user relay')
@@ -332,7 +332,7 @@ test('pins, skips, labels and timed holds are shown', (t) => {
     skipped: ['s'.repeat(52), 't'.repeat(52)],
     labels: { site: 'berlin', ring: 'a' }
   }
-  t.is(row(view, 'pinned'), 'pppppppp: no other is taken')
+  t.is(row(view, 'pinned'), 'pppppppp: no other is installed')
   t.is(row(view, 'skipped'), 'ssssssss, tttttttt')
   t.is(row(view, 'labels'), 'site=berlin ring=a')
   t.ok(row(view, 'state')?.startsWith('idle, held by the operator until 2025-10-10 '))

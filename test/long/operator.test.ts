@@ -80,14 +80,14 @@ test('startup errors give a clear message and the documented exit code', async (
   t.ok(noDaemon.stderr.includes('hint: start it with: ota-node run'))
   const noNetwork = await ota(['run', '--home', home], home)
   t.is(noNetwork.exit, 2)
-  t.ok(noNetwork.stderr.includes('error: no network is named'))
+  t.ok(noNetwork.stderr.includes('error: no network is configured'))
 
   const config = join(home, 'ota-node.toml')
   for (const [text, message] of [
     ['levle = "auto"\n', `levle (${config}:1): unknown key, did you mean "level"?`],
     ['level = "always"\n', `level (${config}:1): `],
     ['[swarm]\nport = 70000\n', `swarm.port (${config}:2): `],
-    ['network = [\n', `${config}:2 is no TOML: `],
+    ['network = [\n', `${config}:2 is not valid TOML: `],
     ['network = "hello"\n', 'hello']
   ] as const) {
     await writeFile(config, text)

@@ -104,21 +104,21 @@ const effects =
 
 test('each usage error prints its message and exits with 2', async (t) => {
   const cases: readonly [readonly string[], string][] = [
-    [['--nodes', '0'], '--nodes is a whole number from 1 to 1000000, got "0"'],
-    [['--nodes', '1e4'], '--nodes is a whole number from 1 to 1000000, got "1e4"'],
-    [['--runs', '0'], '--runs is a whole number from 1 to 10000, got "0"'],
-    [['--seed', 'x'], '--seed is a whole number from 0 to 4294967295, got "x"'],
+    [['--nodes', '0'], '--nodes must be a whole number from 1 to 1000000, got "0"'],
+    [['--nodes', '1e4'], '--nodes must be a whole number from 1 to 1000000, got "1e4"'],
+    [['--runs', '0'], '--runs must be a whole number from 1 to 10000, got "0"'],
+    [['--seed', 'x'], '--seed must be a whole number from 0 to 4294967295, got "x"'],
     [
       ['--seed', '4294967295', '--runs', '2'],
       '--seed 4294967295 with --runs 2 goes past 4294967295'
     ],
     [['--base', '0.5'], '--base is 0.5: a bare number between 0 and 1 is refused'],
-    [['--base', '200'], '--base is a share from 0 to 100, got "200"'],
+    [['--base', '200'], '--base must be a percentage from 0 to 100, got "200"'],
     [['--effect', 'latency=20%'], `${effects}, got "latency=20%"`],
     [['--effect', 'crash=0x'], `${effects}, got "crash=0x"`],
     [['--effect', 'crash=5'], `${effects}, got "crash=5"`],
     [['--partition', '30%'], '--partition is like 30%@2h+6h, got "30%"'],
-    [['--partition', '30%@soon+6h'], '--partition is a duration, got "soon"'],
+    [['--partition', '30%@soon+6h'], '--partition must be a duration, got "soon"'],
     [['--offline', '0.2'], '--offline is 0.2: a bare number between 0 and 1 is refused'],
     [['--liars', '2%:maybe'], '--liars is a share and what they say, got "2%:maybe"'],
     [['--shadows', '2%:maybe'], '--shadows is a share, then :failed or :unable, got "2%:maybe"'],

@@ -33,7 +33,7 @@ test('a client queries the node, sends commands and receives events', patient, a
   t.ok((await client.status()).held)
   await client.unhold()
   const applied = await client.apply(name)
-  t.ok(applied.includes('it still waits: window closed'), applied)
+  t.ok(applied.includes('still waiting: window closed'), applied)
 
   const stateEvent = next(events, 'state')
   await box.run(15 * HOUR)
