@@ -7,13 +7,13 @@ import { feedPairs } from '../../../publish/papers/keyfile.ts'
 import type { Draft } from '../../../publish/papers/request.ts'
 import type { Believed } from '../../../trust/belief/believed.ts'
 import { wipe } from '../../../trust/secretbox.ts'
-import type { Context } from '../../frame/program.ts'
+import type { OperationOptions } from '../../../publish/operation.ts'
 import { needAuthority } from '../belief.ts'
 import { atStation } from './at-station.ts'
 
 /** Appends a statement, short of its quorum or not, to the feeds this machine writes. */
 export async function appendAnswer(
-  context: Context,
+  context: OperationOptions,
   desk: Desk,
   draft: Draft,
   entries: readonly Entry[]

@@ -3,10 +3,9 @@ import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import { sleep } from '../../../base/sleep.ts'
 import type { Desk } from '../../../publish/desk.ts'
-import type { Context } from '../../frame/program.ts'
+import type { OperationOptions } from '../../../publish/operation.ts'
 import { amount } from '../../frame/text.ts'
-import type { Network } from './network.ts'
-import { Station } from './station.ts'
+import { Station, type Network } from './station.ts'
 
 /** Whose station it is, and whom it reaches. */
 interface Post {
@@ -22,7 +21,7 @@ interface Post {
 
 /** Opens a station, works there, and closes it whatever comes of that. */
 export async function atStation<T>(
-  { out }: Context,
+  { out }: OperationOptions,
   { desk, authority, ...options }: Post,
   work: (station: Station) => Promise<T>
 ): Promise<T> {
@@ -39,7 +38,7 @@ export async function atStation<T>(
 
 /** Waits until peers brought what `isHere` looks for, or the time is over; nobody there is fine. */
 export async function askUntil(
-  { out, signal }: Context,
+  { out, signal }: OperationOptions,
   { desk, station }: { readonly desk: Desk; readonly station: Station },
   wish: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
 ): Promise<void> {

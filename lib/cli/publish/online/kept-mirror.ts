@@ -1,7 +1,7 @@
 import { isOtaError } from '../../../base/errors.ts'
 import type { Authority } from '../../../authority/authority.ts'
 import type { Desk } from '../../../publish/desk.ts'
-import type { Context } from '../../frame/program.ts'
+import type { OperationOptions } from '../../../publish/operation.ts'
 import { exportMirror } from '../../node/bundle/mirror.ts'
 import { servedReleases } from './cores.ts'
 import { shelfOf } from './shelf.ts'
@@ -12,7 +12,7 @@ import type { Station } from './station.ts'
  * a brake by it.
  */
 export class KeptMirror {
-  readonly #context: Context
+  readonly #context: OperationOptions
   readonly #folder: string
   readonly #desk: Desk
   readonly #station: Station
@@ -21,7 +21,7 @@ export class KeptMirror {
   #fault = ''
 
   constructor(
-    context: Context,
+    context: OperationOptions,
     {
       folder,
       desk,

@@ -7,10 +7,8 @@ import { Pool } from '../../../crowd/pool.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import type { Against } from '../../../publish/drafts/control.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
-import type { Context } from '../../frame/program.ts'
+import type { OperationOptions } from '../../../publish/operation.ts'
 import { amount } from '../../frame/text.ts'
-import { atStation } from './at-station.ts'
-import { networkOf } from './network.ts'
 import { openKept, type Station } from './station.ts'
 
 /** How long one look waits for peers and their evidence. */
@@ -26,41 +24,12 @@ export async function keptEvidence(desk: Desk, authority: Authority): Promise<Po
   return pool
 }
 
-/**
- * The same, with what peers know when the command says how to reach them; so a signer without a
- * network is never made to wait.
- */
-export async function evidenceOf(
-  context: Context,
-  desk: Desk,
-  authority: Authority
-): Promise<Pool> {
-  const { flags } = context
-  const isOnline =
-    flags.list('peers').length > 0 || flags.text('bootstrap') !== null || context.config !== null
-  return isOnline ? await askPeers(context, desk, authority) : await keptEvidence(desk, authority)
-}
-
-/**
- * What peers know, the public ones unless told otherwise; a look takes `--timeout` at most.
- * `counted`: how many were heard of what is looked for: the look lasts until that stays the same.
- */
-export async function askPeers(
-  context: Context,
-  desk: Desk,
-  authority: Authority,
-  counted: ((pool: Pool) => number) | null = null
-): Promise<Pool> {
-  const network = await networkOf(context, desk)
-  return await atStation(context, { desk, authority, network, feeds: false }, async (station) => {
-    if (counted === null) await firstLook(context, desk, station)
-    else await wholeLook(context, desk, station, counted)
-    return station.pool
-  })
-}
-
 /** Until two rounds with peers are through; nobody there is shown, not an error. */
-export async function firstLook(context: Context, desk: Desk, station: Station): Promise<void> {
+export async function firstLook(
+  context: OperationOptions,
+  desk: Desk,
+  station: Station
+): Promise<void> {
   const startMs = desk.clock.steadyMs()
   const endMs = startMs + (context.timeoutMs ?? LOOK_MS)
   while (!context.signal.aborted && desk.clock.steadyMs() < endMs) {
@@ -75,8 +44,8 @@ export async function firstLook(context: Context, desk: Desk, station: Station):
  * nothing, and slots arrive before what is said from them: a first look alone may find nobody, or
  * only some. The end of its time ends it too.
  */
-async function wholeLook(
-  context: Context,
+export async function wholeLook(
+  context: OperationOptions,
   desk: Desk,
   station: Station,
   counted: (pool: Pool) => number

@@ -1,23 +1,13 @@
 import { OtaError } from '../../../base/errors.ts'
 import { slipText } from '../../../base/typed.ts'
-import { parseHostPort, type HostPort } from '../../../gossip/door/address.ts'
+import { parseHostPort } from '../../../gossip/door/address.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import { openIdentity, type Identity } from '../../../replica/identity.ts'
 import type { Context } from '../../frame/program.ts'
 import { readToml } from '../../frame/toml.ts'
 import { readInvite } from '../../node/invite.ts'
 import { absolute } from '../desk.ts'
-
-/** How this command reaches its network. */
-export interface Network {
-  /** `HOST:PORT#KEY` each. */
-  readonly peers: readonly string[]
-  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
-  readonly host: string | null
-  readonly port: number | null
-  /** The slot of this home; null: it has none, and members only talk to members. */
-  readonly identity: Identity | null
-}
+import type { Network } from './station.ts'
 
 /** From the flags, else from `[swarm]` of `--config`, else the public network. */
 export async function networkOf(context: Context, desk: Desk): Promise<Network> {

@@ -3,7 +3,7 @@ import { MINUTE, SECOND } from '../../../base/units.ts'
 import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
-import type { Context } from '../../frame/program.ts'
+import type { OperationOptions } from '../../../publish/operation.ts'
 import { amount } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 import { waitUntil, type Station } from './station.ts'
@@ -32,7 +32,7 @@ export async function sayOrRefuse(
  * `CLOCK_SKEW` when they have it and ignore it, because this clock dated it ahead of theirs.
  */
 export async function waitForPeers(
-  context: Context,
+  context: OperationOptions,
   desk: Desk,
   station: Station,
   since: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }

@@ -7,20 +7,31 @@ import { sleep } from '../../../base/sleep.ts'
 import { Pool } from '../../../crowd/pool.ts'
 import type { Offer } from '../../../crowd/ports.ts'
 import { Store } from '../../../feed/store.ts'
+import type { HostPort } from '../../../gossip/door/address.ts'
 import type { Wire } from '../../../gossip/wire.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import { feedPairs } from '../../../publish/papers/keyfile.ts'
 import type { Evidence } from '../../../records/evidence/evidence.ts'
 import { EvidenceStore } from '../../../replica/evidence-store.ts'
-import { openKeyPair } from '../../../replica/identity.ts'
+import { openKeyPair, type Identity } from '../../../replica/identity.ts'
 import { createNetwork } from '../../../replica/network.ts'
 import { Replication, trackAuthority } from '../../../replica/replication.ts'
 import { wipe } from '../../../trust/secretbox.ts'
 import { authorityDigest } from '../../../trust/views/digest.ts'
 import { writeCensus } from './census.ts'
-import type { Network } from './network.ts'
 
 const STOP_SEED = 'most often that is "ota-publish seed": stop it, and start it again afterwards'
+
+/** How this command reaches its network. */
+export interface Network {
+  /** `HOST:PORT#KEY` each. */
+  readonly peers: readonly string[]
+  readonly bootstrap: readonly HostPort[] | 'public' | 'none'
+  readonly host: string | null
+  readonly port: number | null
+  /** The slot of this home; null: it has none, and members only talk to members. */
+  readonly identity: Identity | null
+}
 
 export interface StationOptions {
   /** Null: only the store, nobody is reached. */

@@ -128,7 +128,8 @@ async function knownAgainst(
   authority: Authority,
   release: KnownRelease
 ): Promise<readonly InForce[]> {
-  const { againstOf, evidenceOf } = await import('../online/look.ts')
+  const { againstOf } = await import('../online/look.ts')
+  const { evidenceOf } = await import('../online/query-evidence.ts')
   const pool = await evidenceOf(context, desk, authority)
   const against = againstOf(pool, release, desk.clock.wallMs())
   return inForce(authority.believed, release.id, against)

@@ -106,7 +106,7 @@ async function write(context: Context, drafter: Drafter): Promise<Outcome> {
 
 /** The censuses that peers hold: who stays alone has heard nobody. */
 async function hear(context: Context, desk: Desk, authority: Authority): Promise<Heard> {
-  const { askPeers } = await import('../online/look.ts')
+  const { askPeers } = await import('../online/query-evidence.ts')
   const timeoutMs = context.timeoutMs ?? PATIENCE_MS
   const nowMs = (): number => desk.clock.wallMs()
   const pool = await askPeers({ ...context, timeoutMs }, desk, authority, (heard) => {
