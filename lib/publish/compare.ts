@@ -1,45 +1,46 @@
+/** Diffs manifests and structured documents for review. */
 import { toHex } from '../base/bytes.ts'
 import type { Manifest, TreeEntry } from '../artifact/manifest.ts'
 
-/** One entry of a tree, as a person reads it. */
+/** A tree entry in display form. */
 export interface FileLine {
   readonly path: string
-  /** Of a file its size; 0 for links and empty folders. */
+  /** File size; 0 for links and empty folders. */
   readonly bytes: number
-  /** Where a link leads, that a file may be run, that a folder is empty; else "". */
+  /** Describes a link, executable or empty folder; otherwise empty. */
   readonly note: string
 }
 
-/** Entries of one artifact against the last release. */
+/** File changes since the previous release. */
 export interface FileChanges {
   readonly added: readonly FileLine[]
   readonly removed: readonly FileLine[]
-  /** Same path, other content, kind or executable bit. */
+  /** Entries whose content, kind or executable bit changed. */
   readonly changed: readonly { readonly was: FileLine; readonly now: FileLine }[]
 }
 
-/** A value that differs between two documents, by its path in them. */
+/** A changed value, identified by its dotted path. */
 export interface Difference {
   readonly path: string
   readonly from: string
   readonly to: string
 }
 
-/** What was added, removed and changed; `old` null: everything is new. */
+/** If `old` is null, every entry counts as added. */
 export function compareManifests(old: Manifest | null, now: Manifest): FileChanges {
   const before = byPath(old)
   const after = byPath(now)
-  const added = [...after.values()].filter(({ path }) => !before.has(path)).map(lineOf)
-  const removed = [...before.values()].filter(({ path }) => !after.has(path)).map(lineOf)
+  const added = [...after.values()].filter(({ path }) => !before.has(path)).map(toFileLine)
+  const removed = [...before.values()].filter(({ path }) => !after.has(path)).map(toFileLine)
   const changed = [...after.values()].flatMap((entry) => {
     const was = before.get(entry.path)
     if (was === undefined || contentOf(was) === contentOf(entry)) return []
-    return [{ was: lineOf(was), now: lineOf(entry) }]
+    return [{ was: toFileLine(was), now: toFileLine(entry) }]
   })
   return { added, removed, changed }
 }
 
-/** Values of two documents of one kind that differ, by path; what one lacks reads `none`. */
+/** Lists the values that differ. A missing value is shown as `none`. */
 export function differences(from: object, to: object): readonly Difference[] {
   const old = flatten(from)
   const now = flatten(to)
@@ -58,7 +59,7 @@ function contentOf(entry: TreeEntry): string {
   return entry.tag === 'link' ? `link ${entry.target}` : entry.tag
 }
 
-function lineOf(entry: TreeEntry): FileLine {
+function toFileLine(entry: TreeEntry): FileLine {
   const { path } = entry
   if (entry.tag === 'link') return { path, bytes: 0, note: `link to ${entry.target}` }
   if (entry.tag === 'folder') return { path, bytes: 0, note: 'empty folder' }
@@ -71,16 +72,16 @@ function flatten(document: object): ReadonlyMap<string, string> {
     const below = path === '' ? '' : `${path}.`
     if (value instanceof Uint8Array) found.set(path, toHex(value))
     else if (value instanceof Map) for (const [key, item] of value) visit(item, `${below}${key}`)
-    else if (Array.isArray(value) && value.every(isPlain)) {
+    else if (Array.isArray(value) && value.every(isPrimitive)) {
       if (value.length > 0) found.set(path, value.join(' '))
     } else if (typeof value === 'object' && value !== null) {
       for (const [key, item] of Object.entries(value)) visit(item, `${below}${key}`)
-    } else if (isPlain(value)) found.set(path, String(value))
+    } else if (isPrimitive(value)) found.set(path, String(value))
   }
   visit(document, '')
   return found
 }
 
-function isPlain(value: unknown): value is string | number | boolean {
+function isPrimitive(value: unknown): value is string | number | boolean {
   return typeof value !== 'object' && typeof value !== 'function'
 }

@@ -1,24 +1,24 @@
+/** The dependencies and directory layout shared by all publisher operations. */
 import type { Clock, Dice, Disk } from '../base/ports.ts'
 
-/** Where one key holder keeps what. Every path is absolute. */
+/** All paths are absolute. */
 export interface Places {
-  /** Encrypted keys, and beside them the journal of what they signed. */
+  /** Encrypted keys and their signing journals. */
   readonly keys: string
-  /** Statements believed (`trusted/`), pending ones, the join string. */
+  /** Accepted statements (`trusted/`), pending statements and the join string. */
   readonly home: string
-  /** Hypercores: own feed and tree cores. A writer's store is no cache: never copy it. */
+  /** Hypercores for local feeds and trees. Never copy it: a second writer would fork the feeds. */
   readonly store: string
-  /** Seeds of own feeds: mailbox keys without authority, so that `commit` needs no pass phrase. */
+  /** Seeds of local feeds. They carry no authority, so `commit` needs no passphrase. */
   readonly feeds: string
-  /** What `pack` learned about folders, by tree core. */
+  /** Metadata about packed folders. */
   readonly packs: string
-  /** Trees that were handed over as an archive or as one program, laid out. */
+  /** Trees unpacked from an archive or a single executable. */
   readonly laid: string
-  /** Trusts this signer has signed, to show labels and thresholds before they are adopted. */
+  /** Locally signed trusts, used to show labels and thresholds before they are adopted. */
   readonly drafts: string
 }
 
-/** What every verb of this room is handed. */
 export interface Desk {
   readonly disk: Disk
   readonly dice: Dice
@@ -26,12 +26,12 @@ export interface Desk {
   readonly places: Places
 }
 
-/** The places below one folder (`--home`). */
+/** Layout with everything in one folder (`--home`). */
 export function placesIn(home: string): Places {
   return placesAt(`${home}/keys`, home)
 }
 
-/** The places of a person: keys beside the configuration, the rest with the state. */
+/** Layout with keys stored apart from the state. */
 export function placesAt(keys: string, home: string): Places {
   return {
     keys,

@@ -1,3 +1,4 @@
+/** Applies and stores the exclusion patterns of a packed tree. */
 import { applyExclusions } from '../artifact/exclude.ts'
 import { fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -7,15 +8,15 @@ import { packFolder, paramsFile, type Packed } from './pack.ts'
 
 /** `packFolder` without the paths that `.otaignore` and `patterns` match. */
 export async function packIncluded(
-  desk: Desk,
+  publisher: Desk,
   folder: string,
   platform: string,
   patterns: readonly string[]
 ): Promise<Packed & { readonly excluded: readonly string[] }> {
-  const { disk, excluded } = await applyExclusions(desk.disk, folder, patterns)
-  const packed = await packFolder({ ...desk, disk }, folder, platform)
+  const { disk, excluded } = await applyExclusions(publisher.disk, folder, patterns)
+  const packed = await packFolder({ ...publisher, disk }, folder, platform)
   const needed = packed.otaJson.params.size === 0 ? ['ota.json'] : ['ota.json', paramsFile]
-  const name = needed.find((one) => excluded.includes(one))
+  const name = needed.find((file) => excluded.includes(file))
   if (name === undefined) return { ...packed, excluded }
   throw new OtaError('BAD_TREE', `${name} is excluded, but nodes need it`, {
     hint: `add the pattern "!/${name}" after the one that matches it`
@@ -24,16 +25,16 @@ export async function packIncluded(
 
 /** Stores a tree's `--exclude` patterns for `commit`; an empty list removes the record. */
 export async function keepExclude(
-  desk: Desk,
+  publisher: Desk,
   digest: Bytes,
   patterns: readonly string[] = []
 ): Promise<void> {
-  if (patterns.length === 0) await desk.disk.remove(pathOf(desk, digest))
-  else await desk.disk.writeDurable(pathOf(desk, digest), fromText(patterns.join('\0')))
+  if (patterns.length === 0) await publisher.disk.remove(pathOf(publisher, digest))
+  else await publisher.disk.writeDurable(pathOf(publisher, digest), fromText(patterns.join('\0')))
 }
 
-export async function knownExclude(desk: Desk, digest: Bytes): Promise<readonly string[]> {
-  const bytes = await desk.disk.read(pathOf(desk, digest))
+export async function knownExclude(publisher: Desk, digest: Bytes): Promise<readonly string[]> {
+  const bytes = await publisher.disk.read(pathOf(publisher, digest))
   return bytes === null ? [] : toText(bytes).split('\0')
 }
 

@@ -1,3 +1,4 @@
+/** Finds the release and artifact to compare a new release with. */
 import type { Artifact, Release } from '../records/authority/release.ts'
 import type { Believed } from '../trust/belief/believed.ts'
 import type { KnownRelease } from '../trust/belief/known.ts'
@@ -11,31 +12,32 @@ export function lastArtifact(
   { platform, component }: Artifact
 ): Artifact | null {
   const found = last?.body.artifacts.find(
-    (one) => one.platform === platform && one.component === component
+    (artifact) => artifact.platform === platform && artifact.component === component
   )
   return found ?? null
 }
 
 /**
- * The newest admitted release below. A raised epoch leaves none: then the newest that once had its
- * quorum, and of those rather one whose files are here than what a thief gave the highest number.
+ * Returns the newest earlier admitted release. After an epoch raise there is none, so it falls back
+ * to releases that once had a quorum. Those with local files are preferred, since the highest
+ * number may come from stolen keys.
  */
 export async function lastBefore(
-  desk: Desk,
-  believed: Believed,
+  publisher: Desk,
+  trustState: Believed,
   release: Release
 ): Promise<KnownRelease | null> {
-  const admitted = admittedReleases(believed, release.channel)
+  const admitted = admittedReleases(trustState, release.channel)
   const [newest] = admitted.filter(({ body }) => compareOrder(body, release) < 0)
   if (newest !== undefined) return newest
-  const once = [...believed.held.values()]
+  const formerlyAdmitted = [...trustState.held.values()]
     .flatMap(({ any, settled }) => (any.tag === 'release' && settled ? [any.known] : []))
     .filter(({ body }) => body.channel === release.channel && compareOrder(body, release) < 0)
     .toSorted((a, b) => compareOrder(b.body, a.body))
-  for (const known of once) {
+  for (const known of formerlyAdmitted) {
     const [artifact] = known.body.artifacts
     if (artifact === undefined) continue
-    if ((await knownManifest(desk, artifact.treeDigest)) !== null) return known
+    if ((await knownManifest(publisher, artifact.treeDigest)) !== null) return known
   }
-  return once[0] ?? null
+  return formerlyAdmitted[0] ?? null
 }

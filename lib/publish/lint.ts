@@ -4,7 +4,7 @@ import { KIB, MIB } from '../base/units.ts'
 import { packBytes } from '../artifact/encoder.ts'
 import type { Manifest } from '../artifact/manifest.ts'
 
-/** A file that costs every node more than it need. */
+/** A file that makes downloads unnecessarily large. */
 export interface Lint {
   readonly code: 'INCOMPRESSIBLE' | 'ARCHIVE_INSIDE' | 'NOT_DELTA_ABLE'
   readonly path: string
@@ -14,10 +14,10 @@ export interface Lint {
 const ARCHIVE_BYTES = 256 * KIB
 const DENSE_BYTES = MIB
 const WINDOW_BYTES = MIB
-/** Looked at for how well it compresses, at places spread over the file. */
+/** Size of each compression sample; samples are spread across the file. */
 const SAMPLE_BYTES = 256 * KIB
 const SAMPLES = 4
-/** Of 8 bits: what a packer or a cipher puts out. */
+/** Entropy per byte typical of compressed or encrypted data. */
 const DENSE_BITS = 7.9
 const MAGIC: readonly Bytes[] = ['504b0304', '1f8b', 'fd377a585a00', '28b52ffd'].map(fromHex)
 
@@ -37,7 +37,7 @@ export async function findLint(
     const file = `${folder}/${path}`
     if (isArchive(await disk.readAt(file, 0, 8))) {
       found.push({ code: 'ARCHIVE_INSIDE', path, bytes: size })
-    } else if (size >= DENSE_BYTES && (await isDense(disk, file, size))) {
+    } else if (size >= DENSE_BYTES && (await isIncompressible(disk, file, size))) {
       found.push({ code: 'INCOMPRESSIBLE', path, bytes: size })
     }
   }
@@ -48,8 +48,8 @@ function isArchive(start: Bytes): boolean {
   return MAGIC.some((magic) => equal(start.subarray(0, magic.byteLength), magic))
 }
 
-/** Its bytes are as good as random, or the tree core would save less than 3 % of it. */
-async function isDense(disk: Disk, file: string, size: number): Promise<boolean> {
+/** True if the file looks random or compresses by less than 3 %. */
+async function isIncompressible(disk: Disk, file: string, size: number): Promise<boolean> {
   if ((await entropyOf(disk, file, size)) >= DENSE_BITS) return true
   let [raw, packed] = [0, 0]
   for (let i = 0; i < SAMPLES; i += 1) {
@@ -61,7 +61,7 @@ async function isDense(disk: Disk, file: string, size: number): Promise<boolean>
   return packed * 100 > raw * 97
 }
 
-/** Bits per byte by how often each value comes (order 0). */
+/** Order-0 entropy in bits per byte. */
 async function entropyOf(disk: Disk, file: string, size: number): Promise<number> {
   const counts = new Float64Array(256)
   for (let at = 0; at < size; at += WINDOW_BYTES) {

@@ -1,3 +1,4 @@
+/** Packs a folder into an artifact and caches its metadata for review and commit. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { packBytesHere } from '../artifact/encoder.ts'
@@ -12,7 +13,7 @@ import { fromName, toName, toShortName } from '../trust/names.ts'
 import type { Desk } from './desk.ts'
 import * as json from '../records/json-format.ts'
 
-/** A folder that was packed: what a release says of it, and where it lies. */
+/** An artifact and the folder it was packed from. */
 export interface PackFile {
   readonly artifact: Artifact
   readonly folder: string
@@ -30,30 +31,29 @@ const HEAD = 'upswell/pack/1'
 const PLATFORM = /^[a-z0-9]+-[a-z0-9]+$/
 
 /**
- * Reads a folder as it will be released. Throws `BAD_TREE` with the path for what no tree may
- * carry, and for an `ota.json` that is missing or wrong. Nothing is uploaded: `commit` builds the
- * tree core from the folder, which must not change until then.
+ * Throws `BAD_TREE` for a disallowed entry or a missing or invalid `ota.json`. Uploads nothing:
+ * `commit` builds the tree core from the folder, which must not change until then.
  */
-export async function packFolder(desk: Desk, folder: string, platform: string): Promise<Packed> {
+export async function packFolder(publisher: Desk, folder: string, platform: string): Promise<Packed> {
   checkPlatform(platform)
-  const pack = await packTree(desk.disk, folder, platform, packBytesHere)
-  const otaJson = await readOtaJson(desk, folder)
+  const pack = await packTree(publisher.disk, folder, platform, packBytesHere)
+  const otaJson = await readOtaJson(publisher, folder)
   checkProgram(otaJson.start[0] ?? '', pack.manifest.entries)
-  // A value against the schema stops here, not on every node.
-  const params = otaJson.params.size === 0 ? null : await readParams(desk, folder)
+  // Catch invalid parameters before they reach nodes.
+  const params = otaJson.params.size === 0 ? null : await readParams(publisher, folder)
   if (params === null) keepParams(null, otaJson.params)
   else decodeParams(params, otaJson.params)
   const artifact = artifactOf(pack, platform)
   return { file: { artifact, folder }, otaJson, pack }
 }
 
-/** A start line that no node can follow stops here, not on the first of them. */
+/** Checks that the start program exists in the tree and is executable. */
 function checkProgram(program: string, entries: Pack['manifest']['entries']): void {
-  // anything else is a name on PATH
+  // Bare names are resolved through PATH.
   if (!/[/ ]/.test(program)) return
   const path = program.replace(/^(?:\.\/)+/, '')
-  const found = entries.find((one) => one.path === path)
-  const isBehindLink = entries.some((one) => one.tag === 'link' && path.startsWith(`${one.path}/`))
+  const found = entries.find((item) => item.path === path)
+  const isBehindLink = entries.some((item) => item.tag === 'link' && path.startsWith(`${item.path}/`))
   if (isBehindLink) return
   if (found === undefined) {
     const words = JSON.stringify(program.split(' '))
@@ -71,61 +71,61 @@ function badStart(reason: string, hint: string): OtaError {
 
 /** Remembers a packed folder, so that `review` can list files and `commit` can build the core. */
 export async function keepPack(
-  desk: Desk,
+  publisher: Desk,
   { artifact, folder }: PackFile,
   { manifest }: Pick<Pack, 'manifest'>
 ): Promise<void> {
-  const { disk, places } = desk
+  const { disk, places } = publisher
   const base = `${places.packs}/${toName(artifact.treeDigest)}`
   await disk.makeFolder(places.packs, 0o700)
   await disk.writeDurable(`${base}.manifest`, encodeManifest(manifest, artifact.platform))
   await disk.writeDurable(`${base}.folder`, fromText(folder))
   const otaJson = await disk.read(`${folder}/ota.json`)
-  // beside it: the folder will hold the next version when that is compared with this one
+  // Keep a copy: the folder will contain the next version by the time the two are compared.
   if (otaJson !== null) await disk.writeDurable(`${base}.ota`, otaJson)
-  const params = await readParams(desk, folder)
+  const params = await readParams(publisher, folder)
   if (params !== null) await disk.writeDurable(`${base}.params`, params)
 }
 
-/** Forgets a tree that no kept release has. */
+/** Removes a tree's cached metadata. */
 export async function forgetPack({ disk, places }: Desk, digest: Bytes): Promise<void> {
   for (const end of ['manifest', 'folder', 'ota', 'params']) {
     await disk.remove(`${places.packs}/${toName(digest)}.${end}`)
   }
 }
 
-/** The manifest of a tree this home has packed or reviewed; null if it never saw it. */
-export async function knownManifest(desk: Desk, digest: Bytes): Promise<Manifest | null> {
-  const bytes = await desk.disk.read(`${desk.places.packs}/${toName(digest)}.manifest`)
+/** Returns the cached manifest of a packed or reviewed tree, or null. */
+export async function knownManifest(publisher: Desk, digest: Bytes): Promise<Manifest | null> {
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.manifest`)
   if (bytes === null || !equal(treeDigest(bytes), digest)) return null
   return decodeManifest(bytes)
 }
 
-/** `ota.json` of such a tree, its bytes held against the manifest. */
-export async function knownOtaJson(desk: Desk, digest: Bytes): Promise<OtaJson | null> {
-  const bytes = await knownFile(desk, digest, { path: 'ota.json', end: 'ota' })
+/** Returns the cached `ota.json`, verified against the manifest. */
+export async function knownOtaJson(publisher: Desk, digest: Bytes): Promise<OtaJson | null> {
+  const bytes = await cachedFile(publisher, digest, { path: 'ota.json', end: 'ota' })
   return bytes === null ? null : decodeOtaJson(bytes)
 }
 
-/** `params.json` of such a tree; null also where the tree has none. */
-export async function knownParams(desk: Desk, digest: Bytes): Promise<Bytes | null> {
-  return await knownFile(desk, digest, { path: paramsFile, end: 'params' })
+/** Returns the cached `params.json`, or null. */
+export async function knownParams(publisher: Desk, digest: Bytes): Promise<Bytes | null> {
+  return await cachedFile(publisher, digest, { path: paramsFile, end: 'params' })
 }
 
-async function knownFile(
-  desk: Desk,
+async function cachedFile(
+  publisher: Desk,
   digest: Bytes,
   { path, end }: { readonly path: string; readonly end: string }
 ): Promise<Bytes | null> {
-  const manifest = await knownManifest(desk, digest)
-  const entry = manifest?.entries.find((one) => one.path === path)
-  const bytes = await desk.disk.read(`${desk.places.packs}/${toName(digest)}.${end}`)
+  const manifest = await knownManifest(publisher, digest)
+  const entry = manifest?.entries.find((item) => item.path === path)
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.${end}`)
   return bytes !== null && entry?.tag === 'file' && equal(hash([bytes]), entry.hash) ? bytes : null
 }
 
 /** The folder a tree was packed from on this machine; null if it never was. */
-export async function knownFolder(desk: Desk, digest: Bytes): Promise<string | null> {
-  const bytes = await desk.disk.read(`${desk.places.packs}/${toName(digest)}.folder`)
+export async function knownFolder(publisher: Desk, digest: Bytes): Promise<string | null> {
+  const bytes = await publisher.disk.read(`${publisher.places.packs}/${toName(digest)}.folder`)
   return bytes === null ? null : toText(bytes)
 }
 
@@ -134,11 +134,11 @@ export async function knownFolder(desk: Desk, digest: Bytes): Promise<string | n
  * core key is not the one in the release.
  */
 export async function matchBuild(
-  desk: Desk,
+  publisher: Desk,
   { folder, name }: { readonly folder: string; readonly name: string },
   artifact: Artifact
 ): Promise<Pack> {
-  const pack = await packTree(desk.disk, folder, artifact.platform, packBytesHere)
+  const pack = await packTree(publisher.disk, folder, artifact.platform, packBytesHere)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     const have = toShortName(pack.treeDigest)
     const need = toShortName(artifact.treeDigest)
@@ -155,14 +155,14 @@ export async function matchBuild(
   return pack
 }
 
-/** `ota.json` of a folder, judged as a node will judge it. */
-export async function readOtaJson(desk: Desk, folder: string): Promise<OtaJson> {
+/** Reads and validates `ota.json` as a node would. */
+export async function readOtaJson(publisher: Desk, folder: string): Promise<OtaJson> {
   const path = `${folder}/ota.json`
-  // a link would be read here and skipped where signers look
-  if ((await desk.disk.stat(path))?.type === 'link') {
+  // A symlink would be followed here but hidden from review.
+  if ((await publisher.disk.stat(path))?.type === 'link') {
     throw new OtaError('BAD_TREE', '"ota.json" is a link, it must be a file of the tree')
   }
-  const bytes = await desk.disk.read(path)
+  const bytes = await publisher.disk.read(path)
   if (bytes === null) {
     throw new OtaError('BAD_TREE', `${folder} has no ota.json at its top`, {
       hint: 'it says how to start and probe the program: see docs/ota-json.md'
@@ -171,10 +171,10 @@ export async function readOtaJson(desk: Desk, folder: string): Promise<OtaJson> 
   return decodeOtaJson(bytes)
 }
 
-/** `params.json` of a folder; null where it is none, or no file. */
-export async function readParams(desk: Desk, folder: string): Promise<Bytes | null> {
+/** Returns null unless `params.json` is a regular file. */
+export async function readParams(publisher: Desk, folder: string): Promise<Bytes | null> {
   const path = `${folder}/${paramsFile}`
-  return (await desk.disk.stat(path))?.type === 'file' ? await desk.disk.read(path) : null
+  return (await publisher.disk.stat(path))?.type === 'file' ? await publisher.disk.read(path) : null
 }
 
 const z32 = json.converted(json.string, (name) => fromName(name), toName)
@@ -204,7 +204,7 @@ export function encodePackFile({ artifact, folder }: PackFile): Bytes {
   return fromText(`${json.stringify(packFormat, { ...artifact, folder })}\n`)
 }
 
-/** Reads a pack file; `NOT_CANONICAL` when it is none. */
+/** Throws `NOT_CANONICAL` for an invalid pack file. */
 export function decodePackFile(bytes: Bytes, path: string): PackFile {
   const { folder, ...artifact } = json.parseOr(packFormat, toText(bytes), (problem): never => {
     throw new OtaError('NOT_CANONICAL', `${path} is not a pack file: ${problem}`, {

@@ -1,3 +1,4 @@
+/** Compares app parameters between releases. */
 import type { Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import type { Manifest } from '../artifact/manifest.ts'
@@ -18,24 +19,23 @@ import type { Desk } from './desk.ts'
 import { knownManifest, knownOtaJson, paramsFile } from './pack.ts'
 import { lastArtifact, lastBefore } from './last.ts'
 
-/** What a release does to the parameters of its app. */
 export interface ParamsReview {
-  /** False: its tree names none, so nodes keep theirs and new ones take the defaults. */
+  /** False if the tree has no values: existing nodes keep theirs and new nodes use defaults. */
   readonly named: boolean
   readonly values: ParamValues
-  /** Against the last release, where its values are here; else against nothing. */
+  /** Relative to the previous release, or to an empty set if it is unavailable. */
   readonly changes: readonly Difference[]
-  /** What starts anew for these changes, where nothing else has changed. */
+  /** The restart these changes alone would require. */
   readonly restart: Restart
 }
 
-/** `params.json` as it lies in a tree, and `ota.json` of that tree. */
+/** A tree's `ota.json` and raw `params.json`. */
 export interface ParamsIn {
   readonly otaJson: OtaJson
   readonly bytes: Bytes | null
 }
 
-/** Values of a tree by its own schema; throws `BAD_TREE` with the path of one that does not fit. */
+/** Throws `BAD_TREE` if a value violates the tree's schema. */
 function valuesIn({ otaJson: { params }, bytes }: ParamsIn): ParamValues {
   return bytes === null ? keepParams(null, params) : decodeParams(bytes, params)
 }
@@ -60,25 +60,25 @@ export function reviewParams(last: ParamsIn | null, now: ParamsIn): ParamsReview
 }
 
 /**
- * A release of kind `params` brings no code: throws `USAGE` where the last release of its channel
- * has other files, false where they are not here to be compared.
+ * Throws `USAGE` if a `params` release changes code. Returns false if the trees are not available
+ * to compare.
  */
 export async function checkParamsOnly(
-  desk: Desk,
-  believed: Believed,
+  publisher: Desk,
+  trustState: Believed,
   release: Release
 ): Promise<boolean> {
-  const last = await lastBefore(desk, believed, release)
+  const last = await lastBefore(publisher, trustState, release)
   for (const artifact of release.artifacts) {
     const before = lastArtifact(last, artifact)
-    const old = before === null ? null : await treeOf(desk, before.treeDigest)
-    const now = await treeOf(desk, artifact.treeDigest)
+    const old = before === null ? null : await treeOf(publisher, before.treeDigest)
+    const now = await treeOf(publisher, artifact.treeDigest)
     if (last === null || old === null || now === null) return false
     if (now.otaJson.params.size === 0) {
       const hint = 'declare them in "params" first, in a release of kind code'
       throw new OtaError('USAGE', '--kind params: ota.json declares no parameters', { hint })
     }
-    const other = otherFile(old, now)
+    const other = changedCodeFile(old, now)
     if (other === null) continue
     const text = `--kind params: "${other}" is not as in release ${toShortName(last.id)}`
     throw new OtaError('USAGE', text, { hint: 'propose it as --kind code' })
@@ -91,15 +91,15 @@ interface Tree {
   readonly otaJson: OtaJson
 }
 
-async function treeOf(desk: Desk, digest: Bytes): Promise<Tree | null> {
-  const [manifest, otaJson] = [await knownManifest(desk, digest), await knownOtaJson(desk, digest)]
+async function treeOf(publisher: Desk, digest: Bytes): Promise<Tree | null> {
+  const [manifest, otaJson] = [await knownManifest(publisher, digest), await knownOtaJson(publisher, digest)]
   return manifest === null || otaJson === null ? null : { manifest, otaJson }
 }
 
-/** A file that differs and holds no parameters; null: there is none. */
-function otherFile(old: Tree, now: Tree): string | null {
+/** Returns a changed file other than parameters, or null. */
+function changedCodeFile(old: Tree, now: Tree): string | null {
   const { added, removed, changed } = compareManifests(old.manifest, now.manifest)
-  const files = [...added, ...removed, ...changed.map((one) => one.now)].map(({ path }) => path)
+  const files = [...added, ...removed, ...changed.map((change) => change.now)].map(({ path }) => path)
   const other = files.find((path) => path !== 'ota.json' && path !== paramsFile)
   return other ?? (sameProgram(old.otaJson, now.otaJson) ? null : 'ota.json')
 }

@@ -1,3 +1,4 @@
+/** Collects the facts a signer reviews before signing a release. */
 import type { Manifest } from '../artifact/manifest.ts'
 import { applyExclusions } from '../artifact/exclude.ts'
 import type { Pack } from '../artifact/pack.ts'
@@ -34,41 +35,41 @@ import { spelled } from './spelled.ts'
 import { downloadsOf, type Downloads } from './patches/downloads.ts'
 import { findSecrets, type SuspectedSecret } from './secrets.ts'
 
-/** One platform of a release, as far as this home can look into it. */
+/** Locally available information about one artifact. */
 export interface ArtifactReview {
   readonly artifact: Artifact
-  /** The signer's own build that gave the same digest and core key, as named; null: none did. */
+  /** Name of the signer's matching build, or null. */
   readonly ownBuild: string | null
   /** Null: neither `--build` nor an earlier pack shows the files. */
   readonly files: FileChanges | null
   /** In the whole tree, changed or not; null as `files`. */
   readonly secrets: readonly SuspectedSecret[] | null
-  /** The release before has this platform, but its files are not here to compare with. */
+  /** True if the previous release's files for this platform are unavailable. */
   readonly isUncompared: boolean
-  /** From the tree itself; null as `files`. */
+  /** Null when `files` is null. */
   readonly otaJson: OtaJson | null
-  /** `ota.json` against that of the last release, where both are here. */
+  /** Changes to `ota.json`, if both versions are available. */
   readonly changes: readonly Difference[]
   /** Null where the app takes no parameters, or `otaJson` is null. */
   readonly params: ParamsReview | null
-  /** Why a node that runs the last release cannot go on to this one, by its state; in words. */
+  /** State incompatibilities that prevent an upgrade from the previous release. */
   readonly stateFaults: readonly string[]
-  /** What nodes will fetch, where the patches were packed here; null elsewhere, or without any. */
+  /** Download sizes; null unless patches were made locally. */
   readonly downloads: Downloads | null
 }
 
 export interface ReleaseReview {
   readonly release: Release
-  /** What it is compared with: the newest admitted release below it. */
+  /** The previous release used for comparison. */
   readonly last: KnownRelease | null
-  /** Of the source; null where there is none, or where this home never saw it. */
+  /** Null if there is no source or its recipe is not cached. */
   readonly recipe: Recipe | null
   readonly artifacts: readonly ArtifactReview[]
   /** Every value of the policy that differs from the last release, or from the defaults. */
   readonly policy: readonly Difference[]
-  /** Organisations that must attest; null where the trust is not here to say so. */
+  /** Number of organisations that must attest; null if the trust is unknown. */
   readonly attest: number | null
-  /** No drawer is named: whoever drafted it could have tried bodies until the order suited. */
+  /** True without drawers: the drafter could vary the body to choose the rollout order. */
   readonly isSteerable: boolean
   /** Labels of the named drawers, `?` for one that the trust here does not list. */
   readonly drawers: readonly string[]
@@ -76,9 +77,9 @@ export interface ReleaseReview {
 
 /** A folder with the signer's own build; `platform` null: of this machine, or the only one. */
 export interface OwnBuild {
-  /** Its path from the root. */
+  /** Absolute path. */
   readonly folder: string
-  /** As it was typed. */
+  /** The path as given on the command line. */
   readonly name: string
   readonly platform: string | null
   /** Patterns of `--exclude`. */
@@ -87,27 +88,26 @@ export interface OwnBuild {
 
 export interface ReviewOptions {
   readonly believed: Believed | null
-  /** Whose keys count and who must attest; null where nobody here knows. */
+  /** Null if the trust is unknown. */
   readonly trust: Trust | null
   readonly builds: readonly OwnBuild[]
-  /** Node's name of this machine, as `linux-x64`. */
+  /** The local platform, such as `linux-x64`. */
   readonly here: string
-  /** Remember what the builds showed, so that the next release can be compared with it. */
+  /** Cache build metadata for comparison with the next release. */
   readonly remember: boolean
 }
 
 /**
- * Everything a release says, decoded from the bytes that will be signed. Each of `builds` is packed
- * and must give its platform's digest and core key: else `BUILD_MISMATCH`. `USAGE` for a build of a
- * platform that the release does not have.
+ * Reviews the release decoded from the bytes to be signed. Throws `BUILD_MISMATCH` if a build has a
+ * different digest or core key, and `USAGE` if the release lacks its platform.
  */
 export async function reviewRelease(
-  desk: Desk,
+  publisher: Desk,
   release: Release,
   options: ReviewOptions
 ): Promise<ReleaseReview> {
-  const { believed, trust } = options
-  const last = believed === null ? null : await lastBefore(desk, believed, release)
+  const { believed: trustState, trust } = options
+  const last = trustState === null ? null : await lastBefore(publisher, trustState, release)
   const builds = new Map<Artifact, OwnBuild>()
   for (const build of options.builds) {
     const artifact = artifactFor(release, build, options.here)
@@ -120,15 +120,15 @@ export async function reviewRelease(
   for (const artifact of release.artifacts) {
     const build = builds.get(artifact) ?? null
     const { remember } = options
-    artifacts.push(await reviewArtifact(desk, artifact, { last, build, remember, believed }))
+    artifacts.push(await reviewArtifact(publisher, artifact, { last, build, remember, believed: trustState }))
   }
   return {
     release,
     last,
-    recipe: release.source === null ? null : await knownRecipe(desk, release.source),
+    recipe: release.source === null ? null : await knownRecipe(publisher, release.source),
     artifacts,
     policy: differences(
-      spelled(last?.body.policy ?? likePlan(release.policy)),
+      spelled(last?.body.policy ?? baselinePolicy(release.policy)),
       spelled(release.policy)
     ),
     attest: trust === null ? null : attestsNeeded(release, trust),
@@ -137,7 +137,7 @@ export async function reviewRelease(
   }
 }
 
-/** Programs of the tree that a node will run beside the app, by name. */
+/** Lists the hook commands that nodes will run. */
 export function hooksOf(otaJson: OtaJson): readonly string[] {
   const { migrate, check, shadow, health, state, responsibility } = otaJson
   const hooks: [string, readonly string[] | null][] = [
@@ -165,7 +165,7 @@ function artifactFor(release: Release, { platform }: OwnBuild, here: string): Ar
   })
 }
 
-/** design: the trust, the policy, whichever asks for more; a node may ask for more still. */
+/** The stricter of trust and policy. A node may require more. */
 function attestsNeeded({ policy }: Release, trust: Trust): number {
   const build = trust.roles.find(({ role }) => role === ROLE.build)
   return Math.max(build?.threshold ?? 0, policy.others.attest)
@@ -174,12 +174,12 @@ function attestsNeeded({ policy }: Release, trust: Trust): number {
 function drawersOf({ drawers }: Release, trust: Trust | null): readonly string[] {
   const listed = trust === null ? [] : membersOf(trust, 'draw')
   return drawers.map((key) => {
-    const member = listed.find((one) => equal(one.key, key))
+    const member = listed.find((drawer) => equal(drawer.key, key))
     return member?.label ?? '?'
   })
 }
 
-interface Looking {
+interface ArtifactReviewOptions {
   readonly last: KnownRelease | null
   readonly build: OwnBuild | null
   readonly remember: boolean
@@ -187,26 +187,26 @@ interface Looking {
 }
 
 async function reviewArtifact(
-  desk: Desk,
+  publisher: Desk,
   artifact: Artifact,
-  { last, build, remember, believed }: Looking
+  { last, build, remember, believed: trustState }: ArtifactReviewOptions
 ): Promise<ArtifactReview> {
-  const pack = build === null ? null : await packBuild(desk, build, artifact, remember)
-  const manifest = pack?.manifest ?? (await knownManifest(desk, artifact.treeDigest))
-  const otaJson = await otaJsonIn(desk, artifact, build)
+  const pack = build === null ? null : await packBuild(publisher, build, artifact, remember)
+  const manifest = pack?.manifest ?? (await knownManifest(publisher, artifact.treeDigest))
+  const otaJson = await otaJsonIn(publisher, artifact, build)
   const before = lastArtifact(last, artifact)
-  const old = before === null ? null : await knownManifest(desk, before.treeDigest)
-  // comparing with a release whose files are not here would call every file new
+  const old = before === null ? null : await knownManifest(publisher, before.treeDigest)
+  // Without the old manifest, every file appears to be new.
   const isUncompared = manifest !== null && before !== null && old === null
-  const oldJson = before === null ? null : await knownOtaJson(desk, before.treeDigest)
+  const oldJson = before === null ? null : await knownOtaJson(publisher, before.treeDigest)
   const bytes = await (build === null
-    ? knownParams(desk, artifact.treeDigest)
-    : readParams(desk, build.folder))
-  const oldBytes = before === null ? null : await knownParams(desk, before.treeDigest)
+    ? knownParams(publisher, artifact.treeDigest)
+    : readParams(publisher, build.folder))
+  const oldBytes = before === null ? null : await knownParams(publisher, before.treeDigest)
   const lastParams: ParamsIn | null = oldJson && { otaJson: oldJson, bytes: oldBytes }
   return {
     artifact,
-    secrets: await secretsIn(desk, artifact, manifest, build),
+    secrets: await secretsIn(publisher, artifact, manifest, build),
     ownBuild: build?.name ?? null,
     files: manifest === null ? null : compareManifests(old, manifest),
     isUncompared,
@@ -214,52 +214,52 @@ async function reviewArtifact(
     changes: otaJson === null || oldJson === null ? [] : differences(oldJson, otaJson),
     params: otaJson && reviewParams(lastParams, { otaJson, bytes }),
     stateFaults: otaJson === null || oldJson === null ? [] : faultsBetween(oldJson, otaJson),
-    downloads: await downloadsOf(desk, artifact, believed)
+    downloads: await downloadsOf(publisher, artifact, trustState)
   }
 }
 
 async function packBuild(
-  desk: Desk,
+  publisher: Desk,
   build: OwnBuild,
   artifact: Artifact,
   remember: boolean
 ): Promise<Pack> {
-  const { disk } = await applyExclusions(desk.disk, build.folder, build.exclude)
-  const pack = await matchBuild({ ...desk, disk }, build, artifact)
+  const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
+  const pack = await matchBuild({ ...publisher, disk }, build, artifact)
   if (remember) {
-    await keepPack(desk, { artifact, folder: build.folder }, pack)
-    await keepExclude(desk, artifact.treeDigest, build.exclude)
+    await keepPack(publisher, { artifact, folder: build.folder }, pack)
+    await keepExclude(publisher, artifact.treeDigest, build.exclude)
   }
   return pack
 }
 
 async function secretsIn(
-  desk: Desk,
+  publisher: Desk,
   { treeDigest }: Artifact,
   manifest: Manifest | null,
   build: OwnBuild | null
 ): Promise<ArtifactReview['secrets']> {
   if (manifest === null) return null
-  const folder = build?.folder ?? (await knownFolder(desk, treeDigest))
-  return await findSecrets(desk.disk, folder, manifest)
+  const folder = build?.folder ?? (await knownFolder(publisher, treeDigest))
+  return await findSecrets(publisher.disk, folder, manifest)
 }
 
 function faultsBetween({ state }: OtaJson, next: OtaJson): readonly string[] {
   return stateFaults({ schema: state.schema, rules: state }, next.state)
 }
 
-/** From the own build where there is one: it may not be remembered. */
+/** Prefers the local build, which may not be cached. */
 async function otaJsonIn(
-  desk: Desk,
+  publisher: Desk,
   artifact: Artifact,
   build: OwnBuild | null
 ): Promise<OtaJson | null> {
-  if (build === null) return await knownOtaJson(desk, artifact.treeDigest)
-  return await readOtaJson(desk, build.folder)
+  if (build === null) return await knownOtaJson(publisher, artifact.treeDigest)
+  return await readOtaJson(publisher, build.folder)
 }
 
-/** The defaults with the plan of `policy`: the plan has a line of its own. */
-function likePlan(policy: Policy): Policy {
+/** The default policy with this policy's plan, which is displayed separately. */
+function baselinePolicy(policy: Policy): Policy {
   const { riskPerStagePpm } = policy.gate
   const { requires } = policy.who
   const who = { ...defaultPolicy.who, requires }

@@ -1,3 +1,4 @@
+/** Selects keys for a draft and signs it. */
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { encodeEntry } from '../records/authority/entries.ts'
@@ -14,30 +15,29 @@ import { nameOf, type Draft } from './papers/request.ts'
 import { partsOf } from './tally.ts'
 
 /**
- * The keys of this person that have a part in `draft`; with `label` that one key. A release is
- * signed by a key without a part too, if it is asked for or the only one here: it counts once a
- * trust lists it, and `trust commit` takes it along. Throws `USAGE` where the label is unknown,
- * `BAD_KEY` where no key has a part and names those that have.
+ * Returns the eligible local keys, optionally limited to `label`. An unlisted key may sign a
+ * release if it is the only candidate; the signature counts once a trust lists it. Throws `USAGE`
+ * for an unknown label and `BAD_KEY` if no key is eligible.
  */
 export async function keysFor(
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
   options: { readonly trust: Trust | null; readonly label: string | null }
 ): Promise<readonly KeyInfo[]> {
-  const mine = await listKeys(desk)
-  const named = options.label === null ? mine : mine.filter(({ label }) => label === options.label)
+  const local = await listKeys(publisher)
+  const named = options.label === null ? local : local.filter(({ label }) => label === options.label)
   if (named.length === 0) {
     const what =
       options.label === null ? 'there is no key here' : `there is no key "${options.label}"`
     throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
   }
-  const parts = partsOf(draft, options.trust)
-  // without the trust nobody can say who has a part: an answer too many counts for nothing
-  if (parts.length === 0) return onlyOne(named)
-  const fitting = named.filter((key) => hasPart(draft, options.trust, key.key))
-  if (fitting.length > 0) return fitting
+  const signers = partsOf(draft, options.trust)
+  // Eligibility is unknown without the trust, and an extra signature is harmless.
+  if (signers.length === 0) return onlyOne(named)
+  const eligible = named.filter((key) => hasPart(draft, options.trust, key.key))
+  if (eligible.length > 0) return eligible
   if (draft.body.tag === 'release' && named.length === 1) return named
-  throw withoutPart(draft, parts, options.label)
+  throw ineligibleKeyError(draft, signers, options.label)
 }
 
 /** Whether a key counts on `draft` under `trust`, or is a drawer it names. */
@@ -46,49 +46,49 @@ export function hasPart(draft: Draft, trust: Trust | null, key: Bytes): boolean 
   return isListed || isNamedDrawer(draft, key)
 }
 
-/** Whether the answer of this key carries a one-time value, for which its file must be opened. */
+/** A drawer's answer includes a one-time value, so its key file must be decrypted. */
 export function isNamedDrawer({ body }: Draft, key: Bytes): boolean {
   return body.tag === 'release' && body.release.drawers.some((named) => equal(named, key))
 }
 
 /**
- * Signs exactly the bytes of `draft`. The journal is written first, so that a crash in between can
- * only make us refuse, never sign twice (`EQUIVOCATION`, S98); it makes no difference who signs. A
- * named drawer adds her value; `named` is the trust that the draft names, null if it is not here.
+ * Signs the draft, adding a draw value if required. The journal is written first, also for external
+ * keys, so a crash cannot cause double signing (`EQUIVOCATION`, S98). `trust` is the one the draft
+ * references, if known.
  */
 export async function signDraft(
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
   { key, trust: named }: { readonly key: SigningKey; readonly trust: Trust | null }
 ): Promise<Entry> {
   const proof = proofFor(draft, key, named)
   const places = placesOf(draft.network, draft.body)
-  await journalSignature(desk, key.label, { id: draft.id, places })
-  if (draft.body.tag === 'trust') await keepDraft(desk, draft)
+  await journalSignature(publisher, key.label, { id: draft.id, places })
+  if (draft.body.tag === 'trust') await saveTrustDraft(publisher, draft)
   const signature = await key.sign(draft.statement.canonical)
   return encodeEntry({ key: key.key, signature, proof })
 }
 
-/** A trust this person signed, by id: it names labels before the network is reached. */
-export async function readTrustDraft(desk: Desk, id: Bytes): Promise<Bytes | null> {
-  return await desk.disk.read(`${desk.places.drafts}/${toName(id)}`)
+/** Reads a locally signed trust, which provides labels while offline. */
+export async function readTrustDraft(publisher: Desk, id: Bytes): Promise<Bytes | null> {
+  return await publisher.disk.read(`${publisher.places.drafts}/${toName(id)}`)
 }
 
-/** Every trust that this person signed, of whatever network. */
-export async function listTrustDrafts(desk: Desk): Promise<readonly Bytes[]> {
+/** Lists locally signed trusts of all networks. */
+export async function listTrustDrafts(publisher: Desk): Promise<readonly Bytes[]> {
   const found: Bytes[] = []
-  for (const name of await desk.disk.list(desk.places.drafts)) {
-    const bytes = await desk.disk.read(`${desk.places.drafts}/${name}`)
-    // a write that was cut short left its temporary file
+  for (const name of await publisher.disk.list(publisher.places.drafts)) {
+    const bytes = await publisher.disk.read(`${publisher.places.drafts}/${name}`)
+    // Skip files left by interrupted writes.
     if (bytes !== null && !name.endsWith('.tmp')) found.push(bytes)
   }
   return found
 }
 
-async function keepDraft(desk: Desk, draft: Draft): Promise<void> {
-  await desk.disk.makeFolder(desk.places.drafts, 0o700)
+async function saveTrustDraft(publisher: Desk, draft: Draft): Promise<void> {
+  await publisher.disk.makeFolder(publisher.places.drafts, 0o700)
   const bytes = encodeStatement(draft.statement)
-  await desk.disk.writeDurable(`${desk.places.drafts}/${toName(draft.id)}`, bytes)
+  await publisher.disk.writeDurable(`${publisher.places.drafts}/${toName(draft.id)}`, bytes)
 }
 
 function proofFor(draft: Draft, key: SigningKey, named: Trust | null): Bytes | null {
@@ -111,7 +111,7 @@ function proofFor(draft: Draft, key: SigningKey, named: Trust | null): Bytes | n
   throw new OtaError('DRAW_INVALID', `the trust lists another draw anchor for "${key.label}"`)
 }
 
-/** The anchor that the trust lists; where it is not here, the one on the card of this key. */
+/** Returns the anchor in the trust, or the key's own if the trust is unknown. */
 function anchorOf(key: SigningKey, named: Trust | null): { root: Bytes; first: number } {
   if (named === null) return { root: key.drawRoot, first: 0 }
   const listed = named.roles.find(({ role }) => role === ROLE.draw)?.members ?? []
@@ -123,12 +123,12 @@ function anchorOf(key: SigningKey, named: Trust | null): { root: Bytes; first: n
   )
 }
 
-function withoutPart(draft: Draft, parts: readonly Member[], label: string | null): OtaError {
+function ineligibleKeyError(draft: Draft, signers: readonly Member[], label: string | null): OtaError {
   const what = nameOf(draft)
   const sentence =
     label === null ? `no key here has a part in ${what}` : `key "${label}" has no part in ${what}`
   return new OtaError('BAD_KEY', sentence, {
-    hint: `it is for ${parts.map((member) => member.label).join(', ')}`
+    hint: `it is for ${signers.map((member) => member.label).join(', ')}`
   })
 }
 

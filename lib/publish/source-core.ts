@@ -1,3 +1,4 @@
+/** Validates source bundles and exposes them as hypercore blocks. */
 import { CoreHasher } from '../artifact/corekey.ts'
 import { equal, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
@@ -9,7 +10,7 @@ import type { CoreRef, Source } from '../records/authority/release.ts'
 import type { Desk } from './desk.ts'
 import { bundlePath } from './source.ts'
 
-/** The jail of this machine; `CANNOT_BUILD` where none can be made: nothing is built outside. */
+/** Throws `CANNOT_BUILD` if no sandbox is available. Builds never run without one. */
 export async function needJail(): Promise<Jail> {
   const found = await findJail()
   if (found.tag === 'jail') return found.jail
@@ -19,37 +20,37 @@ export async function needJail(): Promise<Jail> {
 }
 
 /**
- * Opens a bundle in `folder` (its own, removed by the caller) and says what a release would say of
- * it. Errors of `openSource`: what no builder could build is refused here.
+ * Opens a bundle in `folder`, which the caller removes, and returns its source record. Throws like
+ * `openSource`, so unbuildable sources fail early.
  */
 export async function packSource(
-  desk: Desk,
+  publisher: Desk,
   {
     bundle,
     folder,
     jail
   }: { readonly bundle: string; readonly folder: string; readonly jail: Jail }
 ): Promise<{ readonly source: Source; readonly opened: OpenSource }> {
-  const opened = await openSource({ disk: desk.disk, jail, folder }, bundle, null)
-  const core = await bundleCore(desk.disk, bundle)
+  const opened = await openSource({ disk: publisher.disk, jail, folder }, bundle, null)
+  const core = await bundleCore(publisher.disk, bundle)
   return { source: { core, ...opened.facts }, opened }
 }
 
-/** The bundle of a source, where this home has it and it is still the same. */
-export async function knownBundle(desk: Desk, source: Source): Promise<string | null> {
-  const path = bundlePath(desk, source)
-  if ((await desk.disk.stat(path)) === null) return null
-  return equal(await hashBundle(desk.disk, path), source.bundleHash) ? path : null
+/** Returns the cached bundle's path if its hash still matches. */
+export async function knownBundle(publisher: Desk, source: Source): Promise<string | null> {
+  const path = bundlePath(publisher, source)
+  if ((await publisher.disk.stat(path)) === null) return null
+  return equal(await hashBundle(publisher.disk, path), source.bundleHash) ? path : null
 }
 
-/** The core of a bundle in place of a pack: what `Store.buildTreeCore` takes. */
+/** Returns the cached bundle as input for `Store.buildTreeCore`. */
 export async function sourceCore(
-  desk: Desk,
+  publisher: Desk,
   source: Source
 ): Promise<{ readonly core: CoreRef; blocks(): AsyncIterable<Bytes> } | null> {
-  const bundle = await knownBundle(desk, source)
+  const bundle = await knownBundle(publisher, source)
   if (bundle === null) return null
-  return { core: source.core, blocks: () => blocksOf(desk.disk, bundle) }
+  return { core: source.core, blocks: () => blocksOf(publisher.disk, bundle) }
 }
 
 async function bundleCore(disk: Disk, bundle: string): Promise<CoreRef> {

@@ -1,3 +1,4 @@
+/** Caches source bundles and recipes, and encodes `.source` files. */
 import { equal, fromText, toText, type Bytes } from '../base/bytes.ts'
 import { decodeSource, encodeSource, type Source } from '../records/authority/release.ts'
 import { decodeRecipe, recipeFile, type Recipe } from '../records/recipe.ts'
@@ -11,33 +12,32 @@ const HEAD = 'upswell/source/1'
 
 /** Remembers bundle and recipe, for `review`, `commit`, `seed` and `attest --recipe` here. */
 export async function keepSource(
-  desk: Desk,
+  publisher: Desk,
   source: Source,
   { bundle, tree }: { readonly bundle: string; readonly tree: string }
 ): Promise<void> {
-  const { disk } = desk
-  await disk.makeFolder(desk.places.packs, 0o700)
+  const { disk } = publisher
+  await disk.makeFolder(publisher.places.packs, 0o700)
   const recipe = await disk.read(`${tree}/${recipeFile}`)
-  if (recipe !== null) await disk.writeDurable(recipePath(desk, source), recipe)
-  const kept = bundlePath(desk, source)
-  if ((await disk.stat(kept)) !== null) return
-  await disk.remove(`${kept}.new`)
-  await disk.clone(`${kept}.new`, bundle, 0o600)
-  await disk.rename(`${kept}.new`, kept)
+  if (recipe !== null) await disk.writeDurable(recipePath(publisher, source), recipe)
+  const stored = bundlePath(publisher, source)
+  if ((await disk.stat(stored)) !== null) return
+  await disk.remove(`${stored}.new`)
+  await disk.clone(`${stored}.new`, bundle, 0o600)
+  await disk.rename(`${stored}.new`, stored)
 }
 
-/** Forgets the bundle of a source that no kept release has; the recipe stays to compare with. */
-export async function forgetSource(desk: Desk, source: Source): Promise<void> {
-  await desk.disk.remove(bundlePath(desk, source))
+/** Removes the bundle. The recipe is kept for comparison. */
+export async function forgetSource(publisher: Desk, source: Source): Promise<void> {
+  await publisher.disk.remove(bundlePath(publisher, source))
 }
 
-/** The recipe of a source, where this home has seen it. */
-export async function knownRecipe(desk: Desk, source: Source): Promise<Recipe | null> {
-  const bytes = await desk.disk.read(recipePath(desk, source))
+export async function knownRecipe(publisher: Desk, source: Source): Promise<Recipe | null> {
+  const bytes = await publisher.disk.read(recipePath(publisher, source))
   return bytes !== null && equal(hash([bytes]), source.recipeHash) ? decodeRecipe(bytes) : null
 }
 
-/** The source file: what `propose` puts into a release. */
+/** Encodes the source record that `propose` reads. */
 export function encodeSourceFile(source: Source): Bytes {
   return fromText(`${HEAD} ${toText(toLine(encodeSource(source)))}`)
 }
@@ -49,7 +49,6 @@ export function readSourceFile(bytes: Bytes, path: string): Source | null {
   return decodeSource(fromLine(bytes.subarray(HEAD.length + 1), path))
 }
 
-/** Where this home keeps the bundle of a source. */
 export function bundlePath({ places }: Desk, { bundleHash }: Source): string {
   return `${places.packs}/${toName(bundleHash)}.bundle`
 }

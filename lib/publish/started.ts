@@ -1,12 +1,12 @@
 import type { Manifest } from '../artifact/manifest.ts'
 import type { OtaJson } from '../records/ota-json/types.ts'
 
-/** Endings by which an argument is a program, and not a word for one. */
+/** Extensions that identify an argument as a script. */
 const scripts = /\.(c?js|mjs|py|sh|rb|pl|php|jar|wasm)$/
 
 /**
- * The file that `start` names and the tree does not have: the program itself where it is a path, or
- * the script that an interpreter is given first. Null where all is there, or nobody can tell.
+ * Returns the program or script in `start` that is missing from the tree. Returns null if it exists
+ * or cannot be determined.
  */
 export function missingProgram({ start }: Pick<OtaJson, 'start'>, tree: Manifest): string | null {
   const [program = '', ...args] = start

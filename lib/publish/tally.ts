@@ -1,3 +1,4 @@
+/** Counts a draft's signatures against the quorums it needs. */
 import { equal, toHex, type Bytes } from '../base/bytes.ts'
 import { OtaError } from '../base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../records/authority/entries.ts'
@@ -9,17 +10,16 @@ import { checkProof } from '../trust/draw.ts'
 import { verify } from '../trust/keys.ts'
 import { nameOf, roleNumberOf, type Draft } from './papers/request.ts'
 
-/** The trusts a draft is counted under. */
 export interface Counting {
-  /** The trust whose keys permit: the newest known; null when this home knows none. */
+  /** The newest known trust, which determines the signers. */
   readonly trust: Trust | null
-  /** The trust the draft names, under which draws are judged; left out: the one that permits. */
+  /** The trust the draft references, used to validate draws. Defaults to `trust`. */
   readonly named?: Trust | null
 }
 
-/** One group of keys that must be met. */
+/** Progress towards one required quorum. */
 export interface Side {
-  /** `` for the only one, else "of trust 1", "of its own". */
+  /** Display qualifier such as "of its own root"; empty if there is one quorum. */
   readonly of: string
   readonly have: number
   readonly need: number
@@ -28,35 +28,32 @@ export interface Side {
 }
 
 export interface Tally {
-  /** Every side must be met. Empty: nobody here knows who counts. */
+  /** All must be met. Empty if the trust is unknown. */
   readonly sides: readonly Side[]
-  /** Valid, of keys with a part in it, as a writer lays them down. */
+  /** Valid entries of eligible keys, in canonical order. */
   readonly entries: readonly Entry[]
-  /** Labels of valid signatures that count for nothing. */
+  /** Number of valid signatures from ineligible keys. */
   readonly idle: number
-  /** Named drawers whose value is not there. */
+  /** Drawers whose value is missing. */
   readonly drawers: readonly Member[]
 }
 
-/**
- * Counts distinct keys whose signature verifies over the draft's own bytes (S2, S7). Invalid
- * entries and those of keys without a part are left out, never counted.
- */
-export function tally(draft: Draft, entries: readonly Entry[], counting: Counting): Tally {
-  const { trust } = counting
+/** Counts distinct eligible keys whose signature verifies over the draft (S2, S7). */
+export function tally(draft: Draft, entries: readonly Entry[], options: Counting): Tally {
+  const { trust } = options
   const valid = entries.filter((entry) => isValid(draft, entry))
-  const signatures = valid.map(decodeEntry).filter((one) => one !== null)
-  const sides = sidesFor(draft, trust).map(({ of, need, members }) => {
+  const signatures = valid.map(decodeEntry).filter((item) => item !== null)
+  const sides = requiredQuorums(draft, trust).map(({ of, need, members }) => {
     const signed = new Set(signatures.map(hexKey))
     const sorted = members.toSorted(byLabel)
     const signers = sorted.filter((member) => signed.has(hexKey(member)))
     const missing = sorted.filter((member) => !signed.has(hexKey(member)))
     return { of, need, have: signers.length, signers, missing }
   })
-  const drawers = namedDrawers(draft, counting.named ?? trust)
-  const parts = new Set(sidesFor(draft, trust).flatMap(({ members }) => members.map(hexKey)))
-  for (const drawer of drawers) parts.add(hexKey(drawer))
-  const counted = trust === null && sides.length === 0 ? valid : valid.filter(hasPart(parts))
+  const drawers = namedDrawers(draft, options.named ?? trust)
+  const eligible = new Set(requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey)))
+  for (const drawer of drawers) eligible.add(hexKey(drawer))
+  const counted = trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
   return {
     sides,
     entries: normaliseEntries(counted),
@@ -65,48 +62,48 @@ export function tally(draft: Draft, entries: readonly Entry[], counting: Countin
   }
 }
 
-/** The side that is furthest from its number; null when no trust is known. */
+/** Returns the quorum furthest from its threshold; null if the trust is unknown. */
 export function shortest({ sides }: Tally): Side | null {
   const open = sides.toSorted((a, b) => a.have - a.need - (b.have - b.need))
   return open[0] ?? null
 }
 
 /**
- * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE` with the sentence that says who is missing, and
- * whom to ask. `word` is how the request is named on the command line.
+ * Throws `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE`, listing missing signers. `arg` is the request's
+ * command-line name.
  */
-export function demandComplete(draft: Draft, count: Tally, word: string): void {
+export function demandComplete(draft: Draft, count: Tally, arg: string): void {
   const short = shortest(count)
   if (short === null) {
     throw new OtaError('TRUST_GAP', `${nameOf(draft)} names a trust that is not here`, {
       hint: 'follow its network first: ota-publish join JOIN'
     })
   }
-  if (short.have < short.need) throw tooFew(draft, short, word)
+  if (short.have < short.need) throw thresholdError(draft, short, arg)
   const drawer = count.drawers[0]
   if (drawer === undefined) return
   throw new OtaError(
     'DRAW_INCOMPLETE',
     `${nameOf(draft)} lacks the draw value of ${drawer.label}`,
     {
-      hint: `ask ${drawer.label} to run: ota-publish sign ${word}`
+      hint: `ask ${drawer.label} to run: ota-publish sign ${arg}`
     }
   )
 }
 
-function tooFew(draft: Draft, short: Side, word: string): OtaError {
+function thresholdError(draft: Draft, short: Side, arg: string): OtaError {
   const who = short.signers.length === 0 ? '' : ` (${labels(short.signers, ', ')})`
   const of = short.of === '' ? '' : ` ${short.of}`
   const have = `${short.have} of ${short.need} signatures${of}`
   return new OtaError('THRESHOLD_NOT_MET', `${nameOf(draft)} has ${have}${who}`, {
-    hint: `ask ${labels(short.missing, ' or ')} to run: ota-publish sign ${word}`,
+    hint: `ask ${labels(short.missing, ' or ')} to run: ota-publish sign ${arg}`,
     facts: { have: short.have, need: short.need }
   })
 }
 
-/** Who may sign a draft, so that others are told before they are asked for a pass phrase. */
+/** Lists the members that may sign a draft. */
 export function partsOf(draft: Draft, trust: Trust | null): readonly Member[] {
-  const members = sidesFor(draft, trust).flatMap((side) => side.members)
+  const members = requiredQuorums(draft, trust).flatMap((side) => side.members)
   members.push(...namedDrawers(draft, trust))
   return [...new Map(members.map((member) => [hexKey(member), member])).values()]
 }
@@ -117,18 +114,20 @@ interface Group {
   readonly members: readonly Member[]
 }
 
-function sidesFor(draft: Draft, trust: Trust | null): readonly Group[] {
+function requiredQuorums(draft: Draft, trust: Trust | null): readonly Group[] {
   const { body } = draft
-  if (body.tag === 'trust') return trustSides(body.trust, trust)
+  if (body.tag === 'trust') return trustQuorums(body.trust, trust)
   if (trust === null) return []
   return [groupOf(trust, roleNumberOf(draft), '')]
 }
 
-/** T1: every key it lists (S94). Later: root of the trust it follows, and its own root (S14). */
-function trustSides(next: Trust, before: Trust | null): readonly Group[] {
+/**
+ * The first trust needs every listed key (S94). Later ones need the old and new root quorums (S14).
+ */
+function trustQuorums(next: Trust, before: Trust | null): readonly Group[] {
   if (next.version === 1) {
     const keys = keysOf(next)
-    const members = keys.map((key) => memberOf(next, key)).filter((one) => one !== null)
+    const members = keys.map((key) => memberOf(next, key)).filter((item) => item !== null)
     return [{ of: '', need: keys.length, members }]
   }
   const own = groupOf(next, ROLE.root, 'of its own root')
@@ -137,7 +136,7 @@ function trustSides(next: Trust, before: Trust | null): readonly Group[] {
 }
 
 function groupOf(trust: Trust, role: number, of: string): Group {
-  const found = trust.roles.find((one) => one.role === role)
+  const found = trust.roles.find((item) => item.role === role)
   return { of, need: Math.max(1, found?.threshold ?? 1), members: found?.members ?? [] }
 }
 
@@ -157,9 +156,9 @@ function namedDrawers(draft: Draft, trust: Trust | null): readonly Member[] {
 function hasValue(draft: Draft, drawer: Member, signatures: readonly Signature[]): boolean {
   if (draft.body.tag !== 'release' || drawer.draw === null) return false
   const { drawNumber } = draft.body.release
-  const mine = signatures.find(({ key }) => equal(key, drawer.key))
-  if (mine === undefined || mine.proof === null || drawNumber === null) return false
-  return checkProof(mine.proof, { key: drawer.key, ...drawer.draw, drawNumber }) !== null
+  const local = signatures.find(({ key }) => equal(key, drawer.key))
+  if (local === undefined || local.proof === null || drawNumber === null) return false
+  return checkProof(local.proof, { key: drawer.key, ...drawer.draw, drawNumber }) !== null
 }
 
 function isValid({ statement }: Draft, entry: Entry): boolean {
@@ -168,10 +167,10 @@ function isValid({ statement }: Draft, entry: Entry): boolean {
   return verify(statement.canonical, signature.signature, signature.key)
 }
 
-function hasPart(parts: ReadonlySet<string>): (entry: Entry) => boolean {
+function isSignedByAny(eligible: ReadonlySet<string>): (entry: Entry) => boolean {
   return (entry) => {
     const signature = decodeEntry(entry)
-    return signature !== null && parts.has(toHex(signature.key))
+    return signature !== null && eligible.has(toHex(signature.key))
   }
 }
 

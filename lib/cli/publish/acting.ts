@@ -1,3 +1,4 @@
+/** Key selection, confirmation and wait flags shared by commands that sign. */
 import { OtaError } from '../../base/errors.ts'
 import { actorFor } from '../../publish/acts/actor.ts'
 import type { Desk } from '../../publish/desk.ts'
@@ -8,14 +9,14 @@ import type { Trust } from '../../records/authority/trust.ts'
 import type { Context } from '../frame/program.ts'
 import { Passphrases, openKey } from './signer.ts'
 
-/** The key that acts alone in a role: the one of `--key`, else the only one here that may. */
+/** Returns the key named by `--key`, or the only local key with the role. */
 export async function actorOf(
   { flags }: Context,
-  desk: Desk,
+  publisher: Desk,
   trust: Trust,
   role: RoleName
 ): Promise<KeyInfo> {
-  return await actorFor(desk, trust, { role, label: flags.text('key') })
+  return await actorFor(publisher, trust, { role, label: flags.text('key') })
 }
 
 /** Asks before something is signed; `USAGE` when the answer is no. */
@@ -24,18 +25,18 @@ export async function demandYes({ confirm }: Context, question: string): Promise
 }
 
 /** `--alone`, or how many other peers must hold it before the command ends. */
-export function waitOf({ flags }: Context, usual: number): 'alone' | number {
+export function waitOf({ flags }: Context, fallback: number): 'alone' | number {
   const seeds = flags.count('seeds', 1, 64)
-  if (!flags.has('alone')) return seeds ?? usual
+  if (!flags.has('alone')) return seeds ?? fallback
   if (seeds === null) return 'alone'
   throw new OtaError('USAGE', '--alone and --seeds exclude each other')
 }
 
-/** That key, ready to sign. The caller wipes it. */
-export async function openActor(context: Context, desk: Desk, actor: KeyInfo): Promise<SigningKey> {
+/** The caller must wipe the returned key. */
+export async function openActor(context: Context, publisher: Desk, actor: KeyInfo): Promise<SigningKey> {
   const passphrases = new Passphrases(context)
   try {
-    return await openKey(context, desk, actor, { passphrases, draws: false })
+    return await openKey(context, publisher, actor, { passphrases, draws: false })
   } finally {
     passphrases.wipe()
   }

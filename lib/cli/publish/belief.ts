@@ -1,3 +1,4 @@
+/** Opens a publisher home's statements and resolves drafts, trusts and releases in them. */
 import { equal, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError, isOtaError } from '../../base/errors.ts'
 import { Authority } from '../../authority/authority.ts'
@@ -18,40 +19,40 @@ export async function readJoin({ disk, places }: Desk): Promise<Join | null> {
 }
 
 /** Follows `join` from now on; `USAGE` when this home follows another network. */
-export async function writeJoin(desk: Desk, join: Join): Promise<void> {
-  await refuseOtherNetwork(desk, join.network)
-  await desk.disk.makeFolder(desk.places.home, 0o700)
+export async function writeJoin(publisher: Desk, join: Join): Promise<void> {
+  await refuseOtherNetwork(publisher, join.network)
+  await publisher.disk.makeFolder(publisher.places.home, 0o700)
   const text = `${formatJoin(join.network, join.checkpoint)}\n`
-  await desk.disk.writeDurable(`${desk.places.home}/network`, fromText(text))
+  await publisher.disk.writeDurable(`${publisher.places.home}/network`, fromText(text))
 }
 
-/** One home follows one network; null: one that is begun now. */
-export async function refuseOtherNetwork(desk: Desk, network: Bytes | null): Promise<void> {
-  const before = await readJoin(desk)
+/** A home follows only one network. Pass null when creating a new one. */
+export async function refuseOtherNetwork(publisher: Desk, network: Bytes | null): Promise<void> {
+  const before = await readJoin(publisher)
   if (before === null || (network !== null && equal(before.network, network))) return
   const other = formatJoin(before.network).slice(0, 8)
-  throw new OtaError('USAGE', `${desk.places.home} follows network ${other}`, {
+  throw new OtaError('USAGE', `${publisher.places.home} follows network ${other}`, {
     hint: 'give each network a home of its own with --home'
   })
 }
 
 /** The statements of this home; null before it follows a network. */
-export async function openAuthority(desk: Desk): Promise<Authority | null> {
-  const join = await readJoin(desk)
-  return join === null ? null : await openFor(desk, join)
+export async function openAuthority(publisher: Desk): Promise<Authority | null> {
+  const join = await readJoin(publisher)
+  return join === null ? null : await openFor(publisher, join)
 }
 
 /** As `openAuthority`, for a home that must follow a network. */
-export async function needAuthority(desk: Desk): Promise<Authority> {
-  const authority = await openAuthority(desk)
+export async function needAuthority(publisher: Desk): Promise<Authority> {
+  const authority = await openAuthority(publisher)
   if (authority !== null) return authority
   throw new OtaError('TRUST_GAP', 'this home follows no network yet', {
     hint: 'begin one with ota-publish init, or follow one with ota-publish join JOIN'
   })
 }
 
-export async function openFor(desk: Desk, join: Join): Promise<Authority> {
-  const { disk, clock, places } = desk
+export async function openFor(publisher: Desk, join: Join): Promise<Authority> {
+  const { disk, clock, places } = publisher
   for (const folder of ['trusted', 'pending']) {
     await disk.makeFolder(`${places.home}/${folder}`, 0o700)
   }
@@ -64,23 +65,23 @@ export async function openFor(desk: Desk, join: Join): Promise<Authority> {
 
 /** A request file, or the id of a statement this home holds. */
 export async function readDraft(
-  desk: Desk,
-  word: string,
-  believed: Believed | null
+  publisher: Desk,
+  arg: string,
+  trustState: Believed | null
 ): Promise<Draft> {
-  const looksLikeFile = word === '-' || word.includes('/') || word.includes('.')
-  if (looksLikeFile || (await desk.disk.stat(word)) !== null) {
-    return await readRequest(desk.disk, word)
+  const looksLikeFile = arg === '-' || arg.includes('/') || arg.includes('.')
+  if (looksLikeFile || (await publisher.disk.stat(arg)) !== null) {
+    return await readRequest(publisher.disk, arg)
   }
-  if (believed === null) throw new OtaError('USAGE', `there is no file ${word}`)
-  return draftFrom(heldStatement(believed, word))
+  if (trustState === null) throw new OtaError('USAGE', `there is no file ${arg}`)
+  return draftFrom(heldStatement(trustState, arg))
 }
 
-function heldStatement(believed: Believed, word: string) {
-  const all = [...believed.held.values()].map(({ any }) => any.known)
+function heldStatement(trustState: Believed, arg: string) {
+  const all = [...trustState.held.values()].map(({ any }) => any.known)
   try {
     const id = findByName(
-      word,
+      arg,
       all.map((known) => known.id),
       'statement'
     )
@@ -88,45 +89,44 @@ function heldStatement(believed: Believed, word: string) {
     if (found !== undefined) return found.statement
   } catch (error) {
     if (!isOtaError(error, 'USAGE')) throw error
-    throw new OtaError('USAGE', `"${word}" is neither a file nor the id of a statement here`, {
+    throw new OtaError('USAGE', `"${arg}" is neither a file nor the id of a statement here`, {
       hint: 'see: ota-publish log'
     })
   }
-  throw new OtaError('USAGE', `there is no statement "${word}"`)
+  throw new OtaError('USAGE', `there is no statement "${arg}"`)
 }
 
 /**
- * The trust whose keys count for `draft`: the newest this home believes. Where it follows nothing,
- * the one the draft names, or before a trust the newest one below it, if this person signed that:
- * hearsay, since nobody here knows whether it is in force. Null: nobody here can say.
+ * Returns the newest accepted trust. Without one, falls back to a locally signed trust (referenced
+ * by or preceding the draft), which may not be in force.
  */
 export async function trustFor(
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
-  believed: Believed | null
+  trustState: Believed | null
 ): Promise<Trust | null> {
-  if (believed?.trust) return believed.trust.body
+  if (trustState?.trust) return trustState.trust.body
   const { body } = draft
-  if (body.tag !== 'trust') return await trustNamed(desk, draft, believed)
-  const signed = (await listTrustDrafts(desk)).map((bytes) => draftFrom(decodeStatement(bytes)))
+  if (body.tag !== 'trust') return await trustNamed(publisher, draft, trustState)
+  const signed = (await listTrustDrafts(publisher)).map((bytes) => draftFrom(decodeStatement(bytes)))
   const below = signed
     .filter(({ network }) => equal(network, draft.network))
-    .flatMap((one) => (one.body.tag === 'trust' ? [one.body.trust] : []))
+    .flatMap((candidate) => (candidate.body.tag === 'trust' ? [candidate.body.trust] : []))
     .filter(({ version }) => version < body.trust.version)
   return below.toSorted((a, b) => b.version - a.version)[0] ?? null
 }
 
-/** The trust that `draft` names, under which draws are judged; null where it is not here. */
+/** Returns the trust the draft references, used to validate draws; null if unknown. */
 export async function trustNamed(
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
-  believed: Believed | null
+  trustState: Believed | null
 ): Promise<Trust | null> {
   const named = namedTrust(draft)
   if (named === null) return null
-  const known = believed?.trusts.find(({ id }) => equal(id, named))
+  const known = trustState?.trusts.find(({ id }) => equal(id, named))
   if (known !== undefined) return known.body
-  const bytes = await readTrustDraft(desk, named)
+  const bytes = await readTrustDraft(publisher, named)
   if (bytes === null) return null
   const { body } = draftFrom(decodeStatement(bytes))
   return body.tag === 'trust' ? body.trust : null
@@ -149,13 +149,13 @@ function namedTrust({ body }: Draft): Bytes | null {
   }
 }
 
-/** The release that a word names, among those this home holds. */
-export function releaseNamed(believed: Believed, word: string): Bytes {
-  // A label is the signers' own text: it names nothing that they did not release.
-  const [labelled, ...others] = believed.releases.filter(({ body }) => body.label === word)
-  if (word !== '' && labelled !== undefined && others.length === 0) return labelled.id
-  const ids = [...believed.held.values()].flatMap(({ any }) =>
+/** Resolves a release label or id prefix. */
+export function releaseNamed(trustState: Believed, arg: string): Bytes {
+  // Only labels of releases with a quorum are trusted.
+  const [labelled, ...others] = trustState.releases.filter(({ body }) => body.label === arg)
+  if (arg !== '' && labelled !== undefined && others.length === 0) return labelled.id
+  const ids = [...trustState.held.values()].flatMap(({ any }) =>
     any.tag === 'release' ? [any.known.id] : []
   )
-  return findByName(word, ids, 'release')
+  return findByName(arg, ids, 'release')
 }

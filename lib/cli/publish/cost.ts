@@ -1,3 +1,4 @@
+/** Formats pack results, download sizes and size warnings. */
 import { PPM, formatSize } from '../../base/units.ts'
 import type { Artifact } from '../../records/authority/release.ts'
 import type { Lint } from '../../publish/lint.ts'
@@ -7,19 +8,18 @@ import type { MissingTree } from '../../publish/patches/trees.ts'
 import type { Output, Value } from '../frame/output.ts'
 import { amount, escapeText } from '../frame/text.ts'
 
-/** What a node fetches that has nothing: the solid stream, or the whole tree core. */
+/** A first install uses the smaller of the solid stream and the tree core. */
 function firstInstall({ tree }: Artifact, solidBytes: number | null) {
   const isSolid = solidBytes !== null && solidBytes < tree.bytes
   return isSolid ? { way: 'solid', bytes: solidBytes } : { way: 'chunks', bytes: tree.bytes }
 }
 
-/** What a node fetches that runs an earlier release. */
+/** An update uses the smaller of the patch and the missing chunks. */
 function updateOf({ patchBytes, chunkBytes }: Download) {
   const isPatch = patchBytes !== null && patchBytes <= chunkBytes
   return isPatch ? { way: 'patch', bytes: patchBytes } : { way: 'chunks', bytes: chunkBytes }
 }
 
-/** What nodes will fetch, one line per earlier release, for people. */
 export function downloadLines(out: Output, artifact: Artifact, downloads: Downloads): string[] {
   const first = firstInstall(artifact, downloads.solidBytes)
   const updates = downloads.updates.map((download) => {
@@ -35,7 +35,7 @@ export function downloadLines(out: Output, artifact: Artifact, downloads: Downlo
   return [`first install ${sizeText(first.way, first.bytes)}`, ...updates]
 }
 
-/** The same for programs. */
+/** Download sizes for `--json`. */
 export function downloadData(artifact: Artifact, downloads: Downloads) {
   const first = firstInstall(artifact, downloads.solidBytes)
   return {
@@ -51,7 +51,6 @@ export function downloadData(artifact: Artifact, downloads: Downloads) {
   } satisfies Value
 }
 
-/** Trees, cores and costs, for people. */
 export function packLines(out: Output, artifact: Artifact, made: PatchesMade): string[] {
   const { platform, tree, patch } = artifact
   const files = amount(artifact.entries, 'file')
@@ -61,7 +60,7 @@ export function packLines(out: Output, artifact: Artifact, made: PatchesMade): s
   return [`${ids}  ${size}  ${patches}  ota.json ok`, ...downloadLines(out, artifact, made)]
 }
 
-/** The same for programs. */
+/** The pack result for `--json`. */
 export function packData(
   artifact: Artifact,
   made: PatchesMade,
@@ -82,7 +81,7 @@ export function packData(
     coreBytes: tree.bytes,
     patch: patch === null ? null : { ...patch },
     ...downloadData(artifact, made),
-    withoutPatch: more.missing.map(({ base, why }) => ({ from: base.release.id, why })),
+    withoutPatch: more.missing.map(({ base, why: reason }) => ({ from: base.release.id, why: reason })),
     pack: more.path,
     warnings: more.lint.map((one) => ({ ...one }))
   } satisfies Value
@@ -105,8 +104,8 @@ const lints: Readonly<Record<Lint['code'], { readonly why: string; readonly what
 
 /** A warning of `pack`: the file, and what to do about it. */
 export function lintText({ code, path, bytes }: Lint): string {
-  const { why, what } = lints[code]
-  return `${escapeText(path)} (${formatSize(bytes)}) ${why}: ${what}`
+  const { why: reason, what } = lints[code]
+  return `${escapeText(path)} (${formatSize(bytes)}) ${reason}: ${what}`
 }
 
 function sizeText(way: string, bytes: number): string {

@@ -1,3 +1,4 @@
+/** Builds the publisher context and handles input paths, passphrases and output files. */
 import { copy, equal, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
@@ -18,7 +19,7 @@ import { parseSize } from '../frame/units.ts'
 const PASSPHRASE_BYTES_MAX = 4_096
 const STDIN_BYTES_MAX = 256 * 1024
 
-/** The real machine, laid out for this person. `-` reads standard input. */
+/** Uses the real disk and clock. The path `-` reads standard input. */
 export function deskOf(context: Context): Desk {
   const disk = aloneDisk()
   const withStdin: Disk = {
@@ -30,8 +31,8 @@ export function deskOf(context: Context): Desk {
 }
 
 /**
- * `--home` holds everything; else keys lie with the configuration, the rest with the state. An
- * empty variable counts as none.
+ * Uses `--home`, or else the XDG config folder for keys and state folder for the rest. Empty
+ * variables count as unset.
  */
 function placesFor({ home, terminal }: Context) {
   if (home !== null) return placesIn(absolute(home))
@@ -54,12 +55,9 @@ export function absolute(path: string): string {
   return `/${parts.join('/')}`
 }
 
-/**
- * The folder of a tree that a flag or an argument names: itself, an archive, or one program; with
- * the files of `--signatures` beside what was built, which are said one by one.
- */
-export async function treeAt({ flags, out }: Context, desk: Desk, path: string): Promise<string> {
-  const { disk, places } = desk
+/** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */
+export async function treeAt({ flags, out }: Context, publisher: Desk, path: string): Promise<string> {
+  const { disk, places } = publisher
   const tree = await layTree(disk, absolute(path), places.laid)
   const signatures = flags.text('signatures')
   if (signatures === null) return tree
@@ -81,7 +79,7 @@ async function askPassphrase(context: Context, question: string): Promise<Bytes>
   }
 }
 
-/** `--memory` in bytes: what each try of the pass phrase of a new key costs; null: the default. */
+/** Parses `--memory`, the key derivation cost in bytes; null selects the default. */
 export function keyMemory(context: Context): number | null {
   const text = context.flags.text('memory')
   if (text === null) return null
@@ -107,16 +105,16 @@ export async function newPassphrase(context: Context, label: string): Promise<By
   }
 }
 
-/** Writes what a command made, last of all; `-` is standard output. */
+/** Writes a command's output file; `-` is standard output. */
 export async function writePaper(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   { path, bytes }: { readonly path: string; readonly bytes: Bytes }
 ): Promise<void> {
   if (context.dryRun) return
   if (path !== '-') {
-    await desk.disk.writeDurable(path, bytes)
-    await desk.disk.chmod(path, 0o644)
+    await publisher.disk.writeDurable(path, bytes)
+    await publisher.disk.chmod(path, 0o644)
     return
   }
   if (context.out.options.json) {
@@ -127,13 +125,13 @@ export async function writePaper(
   context.terminal.stdout.write(toText(bytes))
 }
 
-/** As `writePaper`, for bytes that travel as one line of z32. */
+/** Writes an output file as one line of z32. */
 export async function writeLine(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   { path, bytes }: { readonly path: string; readonly bytes: Bytes }
 ): Promise<void> {
-  await writePaper(context, desk, { path, bytes: toLine(bytes) })
+  await writePaper(context, publisher, { path, bytes: toLine(bytes) })
 }
 
 /** `wrote FILE`, or what would have been written. */

@@ -1,3 +1,4 @@
+/** Flag definitions for `ota-publish` commands. */
 import type { FlagTable } from '../frame/flags.ts'
 
 /** Flags of commands that go online. */
@@ -9,7 +10,7 @@ export const networkFlags: FlagTable = {
   invite: { type: 'text' }
 }
 
-/** Flags of commands that sign: with a key file, or with a key that lies elsewhere. */
+/** Flags for signing with a key file or an external signer. */
 export const signerFlags: FlagTable = {
   'passphrase-fd': { type: 'text' },
   'sign-with': { type: 'text' }
@@ -48,7 +49,7 @@ export const inviteFlags: FlagTable = {
   output: { type: 'text', short: 'o' }
 }
 
-/** Flags of commands that go out with one signature. */
+/** Flags of commands that publish with a single signature. */
 const reachFlags: FlagTable = {
   ...signerFlags,
   alone: { type: 'switch' },
@@ -56,7 +57,7 @@ const reachFlags: FlagTable = {
   ...networkFlags
 }
 
-/** The same, where several keys here may have the role. */
+/** Adds `--key` to choose among local keys. */
 const aloneFlags: FlagTable = { key: { type: 'text' }, ...reachFlags }
 
 export const brakeFlags: FlagTable = {
@@ -65,7 +66,7 @@ export const brakeFlags: FlagTable = {
   ...aloneFlags
 }
 
-/** Of `pack`, where it bundles a source. */
+/** Flags of `pack` for bundling source. */
 export const sourceFlags: FlagTable = {
   source: { type: 'text' },
   git: { type: 'text' },
@@ -119,7 +120,7 @@ export const signFlags: FlagTable = {
   ...reviewFlags
 }
 
-/** A halt turns into a signature, so it takes what `sign` takes. */
+/** Includes the `sign` flags, because `watch` can sign an abort after a halt. */
 export const watchFlags: FlagTable = { once: { type: 'switch' }, ...signFlags, ...networkFlags }
 
 export const commitFlags: FlagTable = {

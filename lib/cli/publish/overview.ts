@@ -1,4 +1,4 @@
-/** What `ota-publish help` prints: what there is. How it is called stands on the page of each. */
+/** The output of `ota-publish help`. */
 export const overview = `Usage: ota-publish COMMAND [FLAG]...
 
 Ships new versions of a program, signed by k of n people, to every machine that runs it.

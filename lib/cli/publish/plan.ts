@@ -16,34 +16,33 @@ import { openAuthority, releaseNamed } from './belief.ts'
 const PRESETS = ['standard', 'short', 'small', 'urgent'] as const
 
 /**
- * `--plan`: a preset, or a policy file (JSON, or TOML when it ends in `.toml`). `POLICY_INVALID`
- * with the path of the bad field. A fleet nobody has counted is planned for as one node. Where no
- * network is followed `elsewhere` stands in for its releases.
+ * Reads `--plan`: a preset, or a JSON or TOML policy file. Throws `POLICY_INVALID` for a bad field.
+ * An uncounted fleet is one node. `fallback` resolves releases if the home has no network.
  */
 export async function readPlan(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   fleet: number,
-  elsewhere?: FindRelease
+  fallback?: FindRelease
 ): Promise<PolicyFile> {
   const nodes = Math.max(1, fleet)
-  const word = context.flags.text('plan')
-  const preset = PRESETS.find((name) => name === word)
-  if (word === null || preset !== undefined) {
+  const arg = context.flags.text('plan')
+  const preset = PRESETS.find((name) => name === arg)
+  if (arg === null || preset !== undefined) {
     const policy = compilePlan(preset ?? presetFor(nodes), { nodes })
     return { policy, channel: null, kind: null, supersedes: null, fixes: null, floor: null }
   }
-  const bytes = await desk.disk.read(word)
+  const bytes = await publisher.disk.read(arg)
   if (bytes === null) {
-    throw new OtaError('USAGE', `--plan: "${word}" is neither a preset nor a file`, {
+    throw new OtaError('USAGE', `--plan: "${arg}" is neither a preset nor a file`, {
       hint: `presets are ${PRESETS.join(', ')}`
     })
   }
-  const nowMs = desk.clock.wallMs()
+  const nowMs = publisher.clock.wallMs()
   const file = readPolicyFile(
-    planValues(bytes, word),
+    planValues(bytes, arg),
     { nodes },
-    (await finderOf(desk)) ?? elsewhere,
+    (await finderOf(publisher)) ?? fallback,
     (text) => momentAt(text, nowMs)
   )
   const zones = file.policy.time.windows.map(({ tz }) => tz)
@@ -54,13 +53,13 @@ export async function readPlan(
   })
 }
 
-/** Releases by the words of a plan file, as this home knows them; undefined: it follows nothing. */
-async function finderOf(desk: Desk): Promise<FindRelease | undefined> {
-  const authority = await openAuthority(desk)
+/** Returns a release resolver, or undefined if the home has no network. */
+async function finderOf(publisher: Desk): Promise<FindRelease | undefined> {
+  const authority = await openAuthority(publisher)
   if (authority === null) return undefined
-  const { believed } = authority
-  return (word) => {
-    const { id, body } = heldRelease(believed, releaseNamed(believed, word))
+  const { believed: trustState } = authority
+  return (arg) => {
+    const { id, body } = heldRelease(trustState, releaseNamed(trustState, arg))
     return { id, order: { epoch: body.epoch, seq: body.seq } }
   }
 }
@@ -75,13 +74,10 @@ function momentAt(text: string, nowMs: number): number | null {
   }
 }
 
-/**
- * What a plan file says, as plain values; `POLICY_INVALID` with the line where it cannot be read. A
- * time that TOML writes without quotes is read like one with them.
- */
+/** Parses a plan file, converting TOML dates to strings. Throws `POLICY_INVALID` with the line. */
 export function planValues(bytes: Bytes, path: string): unknown {
-  const refuse = (slip: Slip): never => {
-    throw new OtaError('POLICY_INVALID', `${path}, ${slipText(slip)}`, { hint: slip.hint })
+  const refuse = (error: Slip): never => {
+    throw new OtaError('POLICY_INVALID', `${path}, ${slipText(error)}`, { hint: error.hint })
   }
   if (!/\.toml$/i.test(path)) {
     const text = typedText(bytes)
@@ -97,7 +93,7 @@ export function planValues(bytes: Bytes, path: string): unknown {
 
 function plainOf(value: Json): unknown {
   if (value instanceof Map) {
-    return Object.fromEntries([...value].map(([key, one]: [string, Json]) => [key, plainOf(one)]))
+    return Object.fromEntries([...value].map(([key, item]: [string, Json]) => [key, plainOf(item)]))
   }
   return Array.isArray(value) ? value.map(plainOf) : value
 }

@@ -4,7 +4,7 @@ import { leastMs, smallWidth } from '../../rollout/plan/policy.ts'
 import { amount } from '../frame/text.ts'
 import { formatDuration } from '../frame/units.ts'
 
-/** The plan in words: what is signed, and the least time it takes. */
+/** Describes a rollout plan and its minimum duration. */
 export function planLine(policy: Policy): string {
   const { plan } = policy
   const least = formatDuration(leastMs(policy))

@@ -1,3 +1,4 @@
+/** Opens signing keys with a passphrase or an external signer. */
 import { copy, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { encodingOf, withoutMark } from '../../base/typed.ts'
@@ -54,16 +55,12 @@ export class Passphrases {
   }
 }
 
-/**
- * A key ready to sign: with `--sign-with` wherever it lies, else unlocked. Its file is opened when
- * its seed or its draw secret is needed, and only then a pass phrase is asked for. The caller wipes
- * it.
- */
+/** Prompts for a passphrase only if the seed or draw secret is needed. The caller wipes the key. */
 export async function openKey(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   info: KeyInfo,
-  how: { readonly passphrases: Passphrases; readonly draws: boolean }
+  options: { readonly passphrases: Passphrases; readonly draws: boolean }
 ): Promise<SigningKey> {
   const sign = elsewhereFor(context, info.key)
   if (sign === null && info.isElsewhere) {
@@ -71,25 +68,25 @@ export async function openKey(
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
   }
-  if (sign !== null && !how.draws) {
-    return await keyElsewhere(desk, info.label, { sign, passphrase: null })
+  if (sign !== null && !options.draws) {
+    return await keyElsewhere(publisher, info.label, { sign, passphrase: null })
   }
-  const passphrase = await how.passphrases.of(info.label)
+  const passphrase = await options.passphrases.of(info.label)
   try {
-    if (sign === null) return await unlockKey(desk, info.label, passphrase)
-    return await keyElsewhere(desk, info.label, { sign, passphrase })
+    if (sign === null) return await unlockKey(publisher, info.label, passphrase)
+    return await keyElsewhere(publisher, info.label, { sign, passphrase })
   } finally {
     passphrase.fill(0)
   }
 }
 
-/** Who signs with `key` by `--sign-with`; null without that flag. */
+/** Returns the `--sign-with` signer, or null. */
 export function elsewhereFor({ flags, terminal, timeoutMs, signal }: Context, key: Bytes) {
-  const word = flags.text('sign-with')
-  if (word === null) return null
+  const arg = flags.text('sign-with')
+  if (arg === null) return null
   const limits = { timeoutMs: timeoutMs ?? SIGN_MS, signal }
-  if (word !== 'ssh-agent') {
-    const argv = splitCommand(word)
+  if (arg !== 'ssh-agent') {
+    const argv = splitCommand(arg)
     const byCommand: Elsewhere = (message) => signWithCommand({ argv, ...limits }, message)
     return byCommand
   }
@@ -104,18 +101,17 @@ export function elsewhereFor({ flags, terminal, timeoutMs, signal }: Context, ke
 }
 
 /** `--public`: an OpenSSH public key file, or the key itself in z32. */
-export async function readPublicKey(desk: Desk, word: string): Promise<Bytes> {
-  const bytes = await desk.disk.read(word)
-  if (bytes !== null) return readSshPublicKey(toText(bytes), word)
-  if (/^[a-z0-9]{52}$/.test(word)) return fromName(word)
-  throw new OtaError('USAGE', `--public: there is no file ${word}, and it is no key in z32`, {
+export async function readPublicKey(publisher: Desk, arg: string): Promise<Bytes> {
+  const bytes = await publisher.disk.read(arg)
+  if (bytes !== null) return readSshPublicKey(toText(bytes), arg)
+  if (/^[a-z0-9]{52}$/.test(arg)) return fromName(arg)
+  throw new OtaError('USAGE', `--public: there is no file ${arg}, and it is no key in z32`, {
     hint: 'give FILE.pub of ssh-keygen -t ed25519, or the 32 bytes as 52 letters of z-base-32'
   })
 }
 
 /**
- * The lines of what a descriptor held, each its own copy; the whole is wiped. A byte order mark is
- * the editor's: with it no terminal could give the same pass phrase.
+ * Splits the input into copied lines and wipes it. Drops a byte order mark, which cannot be typed.
  */
 function linesOf(bytes: Bytes, fd: number): Bytes[] {
   const lines: Bytes[] = []

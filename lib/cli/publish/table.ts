@@ -86,7 +86,7 @@ const signers: Args = { min: 1, max: 64, what: 'the label of a signer' }
 const era: Args = { min: 1, max: 1, what: 'the name of an era' }
 const release: Args = { min: 1, max: 1, what: 'the id of a release' }
 
-/** The work behind a command is loaded when it is called: no other need wait for it. */
+/** Handlers are imported lazily to keep startup fast. */
 const commands: readonly Command[] = [
   command('keys new', newFlags, none, async (context) =>
     (await import('./verbs/keys.ts')).keysNew(context)

@@ -25,13 +25,13 @@ export interface Agent {
 }
 
 /**
- * Lets the agent sign `message` with the key of that public key. `SIGNER_FAILED` when there is no
- * agent, it does not hold the key, or refuses; `TIMEOUT`. Nobody has verified the signature yet.
+ * Returns an unverified signature from the agent. Throws `TIMEOUT`, or `SIGNER_FAILED` if the agent
+ * is unreachable, lacks the key or refuses.
  */
 export async function signWithAgent(agent: Agent, key: Bytes, message: Bytes): Promise<Bytes> {
   return await withAgent(agent, async (ask) => {
     const held = identities(await ask(new Uint8Array([REQUEST_IDENTITIES])))
-    if (!held.some((one) => equal(one, key))) throw absent(held.length)
+    if (!held.some((candidate) => equal(candidate, key))) throw keyNotFoundError(held.length)
     const blob = concat([text(ED25519), string(key)])
     const flags = new Uint8Array(4)
     const request = [new Uint8Array([SIGN_REQUEST]), string(blob), string(message), flags]
@@ -39,11 +39,11 @@ export async function signWithAgent(agent: Agent, key: Bytes, message: Bytes): P
   })
 }
 
-/** Ed25519 keys of an agent's answer; other kinds are passed over. */
+/** Parses the Ed25519 keys in an identities response. */
 function identities(answer: Bytes): readonly Bytes[] {
-  const reader = new Answer(answer, IDENTITIES_ANSWER)
+  const reader = new ResponseReader(answer, IDENTITIES_ANSWER)
   const count = reader.u32()
-  if (count > IDENTITIES_MAX) throw garbled()
+  if (count > IDENTITIES_MAX) throw protocolError()
   const keys: Bytes[] = []
   for (let index = 0; index < count; index++) {
     const key = ed25519Key(reader.string())
@@ -66,7 +66,7 @@ function signatureOf(answer: Bytes): Bytes {
       hint: 'a key added with ssh-add -c asks on its own screen; see: ssh-add -l'
     })
   }
-  const signature = new Answer(new Answer(answer, SIGN_RESPONSE).string(), null)
+  const signature = new ResponseReader(new ResponseReader(answer, SIGN_RESPONSE).string(), null)
   const kind = toText(signature.string())
   const bytes = signature.string()
   if (kind === ED25519 && bytes.byteLength === 64) return copy(bytes)
@@ -75,18 +75,18 @@ function signatureOf(answer: Bytes): Bytes {
 
 type Ask = (request: Bytes) => Promise<Bytes>
 
-/** One connection, one question after the other; it is closed whatever happens. */
-async function withAgent<T>(agent: Agent, deed: (ask: Ask) => Promise<T>): Promise<T> {
+/** Runs sequential requests on one connection, then closes it. */
+async function withAgent<T>(agent: Agent, action: (ask: Ask) => Promise<T>): Promise<T> {
   const socket = createConnection(agent.socketPath)
-  const reader = new Frames(socket)
+  const reader = new FrameReader(socket)
   const stop = (error: OtaError): void => reader.fail(error)
-  const timer = setTimeout(() => stop(late(agent.timeoutMs)), agent.timeoutMs)
+  const timer = setTimeout(() => stop(timeoutError(agent.timeoutMs)), agent.timeoutMs)
   const onAbort = (): void => stop(new OtaError('SIGNER_FAILED', 'stopped while ssh-agent signed'))
   agent.signal.addEventListener('abort', onAbort, { once: true })
   socket.on('error', (cause) => stop(unreachable(agent.socketPath, cause)))
-  socket.on('close', () => stop(garbled()))
+  socket.on('close', () => stop(protocolError()))
   try {
-    return await deed(async (request) => {
+    return await action(async (request) => {
       socket.write(string(request))
       return await reader.next()
     })
@@ -97,20 +97,20 @@ async function withAgent<T>(agent: Agent, deed: (ask: Ask) => Promise<T>): Promi
   }
 }
 
-/** Frames of a length and so many bytes, one awaited at a time. */
-class Frames {
-  #held: Bytes = new Uint8Array(0)
+/** Reads length-prefixed frames one at a time. */
+class FrameReader {
+  #buffer: Bytes = new Uint8Array(0)
   #error: OtaError | null = null
   #waiting: (() => void) | null = null
 
   constructor(socket: Socket) {
     socket.on('data', (part) => {
-      this.#held = concat([this.#held, part])
+      this.#buffer = concat([this.#buffer, part])
       this.#waiting?.()
     })
   }
 
-  /** Ends the wait; the first reason counts. */
+  /** Fails the pending read. The first error wins. */
   fail(error: OtaError): void {
     this.#error ??= error
     this.#waiting?.()
@@ -118,12 +118,12 @@ class Frames {
 
   async next(): Promise<Bytes> {
     for (;;) {
-      if (this.#held.byteLength >= 4) {
-        const size = sizeAt(this.#held, 0)
-        if (size === 0 || size > MESSAGE_BYTES_MAX) throw garbled()
-        if (this.#held.byteLength >= 4 + size) {
-          const frame = this.#held.slice(4, 4 + size)
-          this.#held = this.#held.slice(4 + size)
+      if (this.#buffer.byteLength >= 4) {
+        const size = sizeAt(this.#buffer, 0)
+        if (size === 0 || size > MESSAGE_BYTES_MAX) throw protocolError()
+        if (this.#buffer.byteLength >= 4 + size) {
+          const frame = this.#buffer.slice(4, 4 + size)
+          this.#buffer = this.#buffer.slice(4 + size)
           return frame
         }
       }
@@ -133,20 +133,20 @@ class Frames {
   }
 }
 
-/** Fields of an answer, in order; a short one is no agent's. */
-class Answer {
+/** Reads response fields in order; throws if truncated. */
+class ResponseReader {
   readonly #bytes: Bytes
   #at = 0
 
   constructor(bytes: Bytes, kind: number | null) {
     this.#bytes = bytes
     if (kind === null) return
-    if (bytes[0] !== kind) throw garbled()
+    if (bytes[0] !== kind) throw protocolError()
     this.#at = 1
   }
 
   u32(): number {
-    if (this.#at + 4 > this.#bytes.byteLength) throw garbled()
+    if (this.#at + 4 > this.#bytes.byteLength) throw protocolError()
     const value = sizeAt(this.#bytes, this.#at)
     this.#at += 4
     return value
@@ -154,7 +154,7 @@ class Answer {
 
   string(): Bytes {
     const size = this.u32()
-    if (this.#at + size > this.#bytes.byteLength) throw garbled()
+    if (this.#at + size > this.#bytes.byteLength) throw protocolError()
     const part = this.#bytes.subarray(this.#at, this.#at + size)
     this.#at += size
     return part
@@ -165,18 +165,18 @@ function sizeAt(bytes: Bytes, at: number): number {
   return new DataView(bytes.buffer, bytes.byteOffset + at, 4).getUint32(0, false)
 }
 
-/** A length in four bytes, high one first, and the bytes. */
+/** Encodes an SSH string: a big-endian u32 length, then the bytes. */
 function string(bytes: Bytes): Bytes {
   const size = new Uint8Array(4)
   new DataView(size.buffer).setUint32(0, bytes.byteLength, false)
   return concat([size, bytes])
 }
 
-function text(word: string): Bytes {
-  return string(fromText(word))
+function text(arg: string): Bytes {
+  return string(fromText(arg))
 }
 
-function absent(held: number): OtaError {
+function keyNotFoundError(held: number): OtaError {
   const have =
     held === 0 ? 'no Ed25519 key' : `${held} other Ed25519 ${held === 1 ? 'key' : 'keys'}`
   return new OtaError('SIGNER_FAILED', `ssh-agent does not hold this key; it holds ${have}`, {
@@ -185,18 +185,18 @@ function absent(held: number): OtaError {
 }
 
 function unreachable(path: string, cause: unknown): OtaError {
-  const why = errnoOf(cause) ?? 'no answer'
-  return new OtaError('SIGNER_FAILED', `no ssh-agent answers at ${path}: ${why}`, {
+  const reason = errnoOf(cause) ?? 'no answer'
+  return new OtaError('SIGNER_FAILED', `no ssh-agent answers at ${path}: ${reason}`, {
     hint: 'start one and add the key: eval "$(ssh-agent)" && ssh-add KEYFILE',
     cause
   })
 }
 
-function garbled(): OtaError {
+function protocolError(): OtaError {
   return new OtaError('SIGNER_FAILED', 'what answers at SSH_AUTH_SOCK does not speak as an agent')
 }
 
-function late(timeoutMs: number): OtaError {
+function timeoutError(timeoutMs: number): OtaError {
   return new OtaError('TIMEOUT', `ssh-agent gave no signature in ${timeoutMs / 1_000} s`, {
     hint: 'it may wait for a confirmation; give it longer with --timeout'
   })

@@ -3,32 +3,32 @@ import { OtaError } from '../../base/errors.ts'
 const BLANK = /[ \t]/
 
 /**
- * Splits a command as written into its words, without a shell: blanks part words, '…' keeps all as
- * it is, "…" and the bare text know `\` before any character. Nothing is expanded. `USAGE` for an
- * open quote, a `\` at the end, or no word at all.
+ * Splits a command into arguments without a shell or expansion. Single quotes are literal;
+ * elsewhere `\` escapes any character. Throws `USAGE` for an unclosed quote, trailing `\` or empty
+ * command.
  */
 export function splitCommand(text: string): readonly string[] {
   const words: string[] = []
-  let word: string | null = null
+  let arg: string | null = null
   for (let at = 0; at < text.length; at++) {
     const char = text.charAt(at)
     if (BLANK.test(char)) {
-      if (word !== null) words.push(word)
-      word = null
+      if (arg !== null) words.push(arg)
+      arg = null
       continue
     }
     const [part, next] = char === "'" || char === '"' ? quoted(text, at) : bare(text, at)
-    word = (word ?? '') + part
+    arg = (arg ?? '') + part
     at = next
   }
-  if (word !== null) words.push(word)
+  if (arg !== null) words.push(arg)
   if ((words[0] ?? '') !== '') return words
   throw new OtaError('USAGE', '--sign-with names no program', {
     hint: 'write it as --sign-with "PROGRAM ARG...", or --sign-with ssh-agent'
   })
 }
 
-/** What stands in quotes from `start`, and where they end. */
+/** Returns the quoted text and the index of the closing quote. */
 function quoted(text: string, start: number): readonly [string, number] {
   const quote = text.charAt(start)
   let part = ''
@@ -46,7 +46,7 @@ function quoted(text: string, start: number): readonly [string, number] {
   throw new OtaError('USAGE', `--sign-with: a quote ${quote} is not closed`)
 }
 
-/** One character outside of quotes, or the one behind a `\`. */
+/** Reads one possibly escaped character. */
 function bare(text: string, at: number): readonly [string, number] {
   if (text.charAt(at) !== '\\') return [text.charAt(at), at]
   if (at + 1 < text.length) return [text.charAt(at + 1), at + 1]

@@ -5,7 +5,7 @@ import { errnoOf } from '../failure.ts'
 
 /** A raw Ed25519 signature. */
 const SIGNATURE_BYTES = 64
-/** More than a signature, so that a program that prints text can be told so. */
+/** Larger than a signature, so the error can report the size of unexpected output. */
 const OUTPUT_BYTES_MAX = 4_096
 
 export interface SignCommand {
@@ -16,10 +16,9 @@ export interface SignCommand {
 }
 
 /**
- * Gives `message` to a program on its stdin and returns the 64 raw bytes of its stdout. What it
- * says on stderr goes to ours, so that it can ask for a PIN or a touch. `SIGNER_FAILED` when it
- * cannot be started, ends with another code than 0, or prints anything but 64 bytes; `TIMEOUT`.
- * Nobody has verified the signature yet.
+ * Pipes `message` to a program and returns its unverified 64-byte signature. Stderr is inherited
+ * for PIN or touch prompts. Throws `TIMEOUT`, or `SIGNER_FAILED` on a spawn failure, non-zero exit
+ * or wrong output size.
  */
 export async function signWithCommand(command: SignCommand, message: Bytes): Promise<Bytes> {
   const name = command.argv[0] ?? ''
@@ -37,30 +36,30 @@ export async function signWithCommand(command: SignCommand, message: Bytes): Pro
   })
 }
 
-interface Ended {
-  /** Exit code or signal, for people. */
+interface CommandResult {
+  /** Exit code or signal name. */
   readonly exit: string
   readonly output: Bytes
 }
 
-function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<Ended> {
+function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<CommandResult> {
   const [name = '', ...rest] = argv
   return new Promise((resolve, reject) => {
     const child = spawn(name, rest, { stdio: ['pipe', 'pipe', 'inherit'], shell: false })
     let output: Bytes = new Uint8Array(0)
-    const settle = (deed: () => void): void => {
+    const settle = (action: () => void): void => {
       clearTimeout(timer)
       signal.removeEventListener('abort', onAbort)
-      // what it started may hold its output open: nobody waits for that
+      // Do not wait for descendants that keep stdout open.
       child.stdout.destroy()
       child.kill('SIGKILL')
-      deed()
+      action()
     }
-    const onAbort = (): void => settle(() => reject(stopped(name)))
-    const timer = setTimeout(() => settle(() => reject(late(name, timeoutMs))), timeoutMs)
+    const onAbort = (): void => settle(() => reject(abortError(name)))
+    const timer = setTimeout(() => settle(() => reject(timeoutError(name, timeoutMs))), timeoutMs)
     signal.addEventListener('abort', onAbort, { once: true })
-    child.once('error', (cause) => settle(() => reject(unstarted(name, cause))))
-    // a program that does not read all of it says by its exit code what it thinks of it
+    child.once('error', (cause) => settle(() => reject(spawnError(name, cause))))
+    // Ignore write errors; the exit code decides.
     child.stdin.on('error', () => undefined)
     child.stdin.end(message)
     child.stdout.on('data', (part: Bytes) => {
@@ -71,19 +70,19 @@ function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<
   })
 }
 
-function unstarted(name: string, cause: unknown): OtaError {
-  const why = errnoOf(cause) ?? 'no reason given'
-  return new OtaError('SIGNER_FAILED', `the signing program ${name} cannot be started: ${why}`, {
+function spawnError(name: string, cause: unknown): OtaError {
+  const reason = errnoOf(cause) ?? 'no reason given'
+  return new OtaError('SIGNER_FAILED', `the signing program ${name} cannot be started: ${reason}`, {
     hint: 'name it with its whole path; no shell looks at the words',
     cause
   })
 }
 
-function late(name: string, timeoutMs: number): OtaError {
+function timeoutError(name: string, timeoutMs: number): OtaError {
   const text = `the signing program ${name} gave no signature in ${timeoutMs / 1_000} s`
   return new OtaError('TIMEOUT', text, { hint: 'give it longer with --timeout' })
 }
 
-function stopped(name: string): OtaError {
+function abortError(name: string): OtaError {
   return new OtaError('SIGNER_FAILED', `stopped while ${name} was signing`)
 }

@@ -1,17 +1,18 @@
+/** Per-key records of signed evidence, which prevent sequence numbers from being reused. */
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { fromName, toName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
-/** One thing a key said alone, as the file beside it remembers. */
+/** A brake or attestation recorded in the key's `.acts` file. */
 export interface Acted {
   readonly kind: 'brake' | 'attest'
   readonly network: Bytes
   readonly release: Bytes
-  /** Epoch of the release named. */
+  /** The release's epoch. */
   readonly epoch: number
   readonly seq: number
-  /** Unix ms; of an attestation both are when it was signed. */
+  /** Unix ms. For an attestation, `fromMs` and `untilMs` are both the signing time. */
   readonly fromMs: number
   readonly untilMs: number
   readonly id: Bytes
@@ -19,56 +20,56 @@ export interface Acted {
 
 const LINE = /^(brake|attest) (\w{52}) (\w{52}) (\d+) (\d+) (\d+) (\d+) (\w{52})$/
 
-/** What a key of this person has said alone, oldest first. Throws `JOURNAL_DAMAGED`. */
-export async function readActed(desk: Desk, label: string): Promise<readonly Acted[]> {
-  const path = actedPath(desk, label)
-  const bytes = await desk.disk.read(path)
+/** Reads a key's journal, oldest first. Throws `JOURNAL_DAMAGED`. */
+export async function readActed(publisher: Desk, label: string): Promise<readonly Acted[]> {
+  const path = journalPath(publisher, label)
+  const bytes = await publisher.disk.read(path)
   if (bytes === null) return []
   const text = toText(bytes)
-  // A torn last line, as a power cut leaves it, was never followed by a signature.
+  // A partial last line (after a power cut) is safe to drop: signing follows the write.
   const whole = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (whole.length < text.length) await desk.disk.truncate(path, fromText(whole).byteLength)
+  if (whole.length < text.length) await publisher.disk.truncate(path, fromText(whole).byteLength)
   return whole.split('\n').slice(0, -1).map(readLine(path))
 }
 
-/** Writes down what is about to be said, before it is signed. */
-export async function noteActed(desk: Desk, label: string, acted: Acted): Promise<void> {
-  const { kind, network, release, epoch, seq, fromMs, untilMs, id } = acted
-  const words = [kind, toName(network), toName(release), epoch, seq, fromMs, untilMs, toName(id)]
-  await desk.disk.append(actedPath(desk, label), fromText(`${words.join(' ')}\n`))
+/** Appends an entry. Must be called before signing. */
+export async function noteActed(publisher: Desk, label: string, entry: Acted): Promise<void> {
+  const { kind, network, release, epoch, seq, fromMs, untilMs, id } = entry
+  const fields = [kind, toName(network), toName(release), epoch, seq, fromMs, untilMs, toName(id)]
+  await publisher.disk.append(journalPath(publisher, label), fromText(`${fields.join(' ')}\n`))
 }
 
-/** The number above all that this key used for one kind in one network. */
+/** Returns the key's next sequence number for this kind and network. */
 export function nextSeq(
-  acted: readonly Acted[],
+  entries: readonly Acted[],
   { kind, network }: { readonly kind: Acted['kind']; readonly network: Bytes }
 ): number {
-  const own = acted.filter((one) => one.kind === kind && toName(one.network) === toName(network))
+  const own = entries.filter((entry) => entry.kind === kind && toName(entry.network) === toName(network))
   return Math.max(0, ...own.map(({ seq }) => seq)) + 1
 }
 
 /**
- * The number of the next beacon: above what this file and the network remember of the key. It is
- * durable when this returns, so that a restart never says two things under one number (S38).
+ * Reserves a number above both the stored one and the highest seen on the network. It is persisted
+ * first, so a restart never signs two beacons with one number (S38).
  */
 export async function takeBeaconSeq(
-  desk: Desk,
+  publisher: Desk,
   label: string,
   { network, heard }: { readonly network: Bytes; readonly heard: number }
 ): Promise<number> {
-  const path = `${desk.places.keys}/${label}.beacon`
-  const bytes = await desk.disk.read(path)
-  const kept = new Map<string, number>()
+  const path = `${publisher.places.keys}/${label}.beacon`
+  const bytes = await publisher.disk.read(path)
+  const stored = new Map<string, number>()
   for (const line of bytes === null ? [] : toText(bytes).split('\n').slice(0, -1)) {
     const match = /^(\w{52}) (\d+)$/.exec(line)
     if (match === null) throw damaged(path)
-    kept.set(match[1] ?? '', Number(match[2]))
+    stored.set(match[1] ?? '', Number(match[2]))
   }
   const name = toName(network)
-  const seq = Math.max(kept.get(name) ?? 0, heard) + 1
-  kept.set(name, seq)
-  const text = [...kept].map(([network52, number]) => `${network52} ${number}\n`).join('')
-  await desk.disk.writeDurable(path, fromText(text))
+  const seq = Math.max(stored.get(name) ?? 0, heard) + 1
+  stored.set(name, seq)
+  const text = [...stored].map(([network52, number]) => `${network52} ${number}\n`).join('')
+  await publisher.disk.writeDurable(path, fromText(text))
   return seq
 }
 
@@ -96,6 +97,6 @@ function damaged(path: string): OtaError {
   })
 }
 
-function actedPath(desk: Desk, label: string): string {
-  return `${desk.places.keys}/${label}.acts`
+function journalPath(publisher: Desk, label: string): string {
+  return `${publisher.places.keys}/${label}.acts`
 }

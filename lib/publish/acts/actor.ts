@@ -7,7 +7,7 @@ import type { Desk } from '../desk.ts'
 import type { KeyInfo } from '../papers/key-codec.ts'
 import { listKeys } from '../papers/keyfile.ts'
 
-const DEEDS: Readonly<Partial<Record<RoleName, string>>> = {
+const ROLE_ACTIONS: Readonly<Partial<Record<RoleName, string>>> = {
   brake: 'brake',
   beacon: 'be a beacon',
   build: 'attest',
@@ -15,43 +15,43 @@ const DEEDS: Readonly<Partial<Record<RoleName, string>>> = {
 }
 
 /**
- * The key here that acts alone in a role of the current trust: the one named, else the only one
- * that fits. Asked before any pass phrase is. `USAGE` where nothing or too much fits, `BAD_KEY` for
- * a key without the role, with the labels that have it.
+ * Selects the local key for a single-signature action: the named key, or the only one with the
+ * role. Needs no passphrase. Throws `USAGE` if the key is missing or ambiguous, and `BAD_KEY` if it
+ * lacks the role.
  */
 export async function actorFor(
-  desk: Desk,
+  publisher: Desk,
   trust: Trust,
   { role, label }: { readonly role: RoleName; readonly label: string | null }
 ): Promise<KeyInfo> {
-  const mine = await listKeys(desk)
-  const named = label === null ? mine : mine.filter((key) => key.label === label)
+  const local = await listKeys(publisher)
+  const named = label === null ? local : local.filter((key) => key.label === label)
   if (named.length === 0) {
     const what = label === null ? 'there is no key here' : `there is no key "${label}"`
     throw new OtaError('USAGE', what, { hint: 'see: ota-publish keys list' })
   }
   const members = membersOf(trust, role)
-  const fitting = named.filter(({ key }) => members.some((member) => equal(member.key, key)))
-  const [first] = fitting
-  if (first !== undefined && fitting.length === 1) return first
+  const eligible = named.filter(({ key }) => members.some((member) => equal(member.key, key)))
+  const [first] = eligible
+  if (first !== undefined && eligible.length === 1) return first
   if (first === undefined) {
-    const deed = DEEDS[role] ?? `act as ${role}`
-    const sentence = label === null ? `no key here may ${deed}` : `key "${label}" may not ${deed}`
-    const whose = members.map((member) => member.label).join(', ')
+    const action = ROLE_ACTIONS[role] ?? `act as ${role}`
+    const sentence = label === null ? `no key here may ${action}` : `key "${label}" may not ${action}`
+    const memberLabels = members.map((member) => member.label).join(', ')
     throw new OtaError('BAD_KEY', sentence, {
       hint:
-        whose === ''
-          ? `trust ${trust.version} has no role ${role}: the signers give it with ${propose(role)}`
-          : `role ${role} of trust ${trust.version} is ${whose}`
+        memberLabels === ''
+          ? `trust ${trust.version} has no role ${role}: the signers give it with ${addRoleCommand(role)}`
+          : `role ${role} of trust ${trust.version} is ${memberLabels}`
     })
   }
-  const labels = fitting.map((key) => key.label).join(', ')
-  throw new OtaError('USAGE', `${fitting.length} keys here have role ${role}: ${labels}`, {
+  const labels = eligible.map((key) => key.label).join(', ')
+  throw new OtaError('USAGE', `${eligible.length} keys here have role ${role}: ${labels}`, {
     hint: 'name one with --key LABEL'
   })
 }
 
-function propose(role: RoleName): string {
+function addRoleCommand(role: RoleName): string {
   const who = role === 'build' ? 'ORGANISATION=CARD' : 'CARD'
   return `ota-publish trust propose --add ${role}=${who}`
 }

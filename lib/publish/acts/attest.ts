@@ -1,3 +1,4 @@
+/** Compares a builder's output with a release and drafts the attestation. */
 import { alloc, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { packBytesHere } from '../../artifact/encoder.ts'
@@ -9,24 +10,23 @@ import { toName, toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 import { applyExclusions } from '../../artifact/exclude.ts'
 
-/** A builder's own build beside what was released. */
 export interface Compared {
-  /** Place in `artifacts` of the release, from 0. */
+  /** Index into the release's `artifacts`. */
   readonly index: number
   readonly artifact: Artifact
-  /** Of the builder's own build. */
+  /** Digest of the local build. */
   readonly treeDigest: Bytes
   readonly isEqual: boolean
-  /** Hash of the recipe it was built by, where it came from the released source. */
+  /** Recipe hash, if built from the released source. */
   readonly recipe?: Bytes
 }
 
 /**
- * Packs the builder's own build and holds its digest against the release. `USAGE` when the release
- * has nothing for that platform; `BAD_TREE` for a folder that no tree may be.
+ * Packs the local build and compares digests. Throws `USAGE` if the release lacks the platform, and
+ * `BAD_TREE` for an invalid folder.
  */
 export async function compareBuild(
-  desk: Desk,
+  publisher: Desk,
   release: KnownRelease,
   build: {
     readonly folder: string
@@ -46,15 +46,15 @@ export async function compareBuild(
       hint: `it has ${has}: say which of them you built with --platform`
     })
   }
-  const { disk } = await applyExclusions(desk.disk, build.folder, build.exclude)
+  const { disk } = await applyExclusions(publisher.disk, build.folder, build.exclude)
   const { treeDigest } = await packTree(disk, build.folder, artifact.platform, packBytesHere)
   const isEqual = equal(treeDigest, artifact.treeDigest)
   return { index, artifact, treeDigest, isEqual }
 }
 
 /**
- * Refuses to say what is not so: `BUILD_MISMATCH` with both digests when the builds differ and the
- * builder did not ask to dispute the release (S55); `USAGE` for a dispute where nothing differs.
+ * Throws `BUILD_MISMATCH` if the builds differ and no dispute was requested (S55), and `USAGE` for
+ * a dispute of a matching build.
  */
 export function refuseUntrue(
   { artifact, treeDigest, isEqual }: Compared,
@@ -73,7 +73,7 @@ export function refuseUntrue(
   })
 }
 
-/** What the builder obtained for one platform of a release, whether equal or not. */
+/** Drafts an attestation of the digest the builder obtained, whether or not it matches. */
 export function draftAttest(
   release: KnownRelease,
   { index, treeDigest, recipe }: Compared,

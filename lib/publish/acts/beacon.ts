@@ -6,12 +6,12 @@ import { authorityDigest } from '../../trust/views/digest.ts'
 import { currentTrust } from '../drafts/control.ts'
 
 /**
- * "This is what I believe now": version and id of the trust and the digest of all else. It can only
- * make nodes wait. Throws `TRUST_GAP` before there is a trust.
+ * Drafts a beacon with the current trust version, trust id and authority digest. A beacon can only
+ * delay nodes. Throws `TRUST_GAP` if there is no trust.
  */
-export function draftBeacon(believed: Believed, seq: number): EvidenceDraft {
-  const { body, id } = currentTrust(believed)
-  const digest = authorityDigest(believed)
+export function draftBeacon(trustState: Believed, seq: number): EvidenceDraft {
+  const { body, id } = currentTrust(trustState)
+  const digest = authorityDigest(trustState)
   return {
     subject: alloc(16),
     stage: 0,

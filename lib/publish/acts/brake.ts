@@ -1,3 +1,4 @@
+/** Validates and drafts brakes, which let one key stop a rollout temporarily. */
 import { alloc, equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { DAY, HOUR, MINUTE, SECOND } from '../../base/units.ts'
@@ -8,9 +9,8 @@ import { toShortName } from '../../trust/names.ts'
 import { resumeNumber } from '../../trust/views/permission.ts'
 import type { Acted } from './acted.ts'
 
-/** What a note carries at most, in bytes. */
-const NOTE_BYTES = 96
-/** Live brakes of one key on one release, and its brakes in one epoch (S104). */
+const NOTE_BYTES_MAX = 96
+/** Maximum brakes per key and epoch (S104). */
 const PER_EPOCH = 3
 
 export interface BrakeWish {
@@ -23,21 +23,21 @@ export interface BrakeWish {
 const REASONS = ['security', 'data-loss', 'outage', 'other'] as const
 
 /**
- * `security: TEXT`, `data-loss: TEXT`, `outage: TEXT`; any other text is of reason `other`. `USAGE`
- * for an empty one or a note above 96 bytes.
+ * Parses an optional `security:`, `data-loss:` or `outage:` prefix (default `other`). Throws
+ * `USAGE` if the note is empty or over 96 bytes.
  */
 export function parseReason(text: string): Pick<BrakeWish, 'reason' | 'note'> {
   const named = REASONS.find((reason) => text.startsWith(`${reason}:`))
   const note = (named === undefined ? text : text.slice(named.length + 1)).trim().normalize('NFC')
   const size = fromText(note).byteLength
   if (size === 0) throw new OtaError('USAGE', '--reason says nothing')
-  if (size > NOTE_BYTES) {
-    throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${NOTE_BYTES}`)
+  if (size > NOTE_BYTES_MAX) {
+    throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${NOTE_BYTES_MAX}`)
   }
   return { reason: named ?? 'other', note }
 }
 
-/** Throws `USAGE` for a time that no node would keep. */
+/** Throws `USAGE` for a duration that nodes would not honour. */
 export function checkBrakeTime(forMs: number): void {
   if (forMs >= MINUTE && forMs <= DAY) return
   throw new OtaError('USAGE', `a brake lasts 1m to 24h, not ${forMs / SECOND} s`, {
@@ -46,26 +46,26 @@ export function checkBrakeTime(forMs: number): void {
 }
 
 /**
- * Refuses what nodes would ignore: a second live brake of one key on one release, and a fourth in
- * the epoch of the release (S104). `acted` is what the key said before.
+ * Rejects brakes that nodes would ignore: a key's second active brake on a release, or its fourth
+ * in the epoch (S104).
  */
 export function refuseBrake(
-  acted: readonly Acted[],
+  journal: readonly Acted[],
   { network, release, nowMs }: { network: Bytes; release: KnownRelease; nowMs: number }
 ): void {
-  const own = acted.filter((one) => one.kind === 'brake' && equal(one.network, network))
-  const live = own.find((one) => equal(one.release, release.id) && one.untilMs > nowMs)
+  const own = journal.filter((entry) => entry.kind === 'brake' && equal(entry.network, network))
+  const live = own.find((entry) => equal(entry.release, release.id) && entry.untilMs > nowMs)
   if (live !== undefined) {
     const left = Math.ceil((live.untilMs - nowMs) / MINUTE)
-    const words = left > 90 ? `${Math.round((live.untilMs - nowMs) / HOUR)} h` : `${left} min`
+    const remaining = left > 90 ? `${Math.round((live.untilMs - nowMs) / HOUR)} h` : `${left} min`
     throw new OtaError(
       'CONTROL_OUT_OF_BOUNDS',
-      `this key brakes release ${toShortName(release.id)} already, for ${words} more`,
+      `this key brakes release ${toShortName(release.id)} already, for ${remaining} more`,
       { hint: 'one at a time; for longer a quorum signs: ota-publish pause' }
     )
   }
   const { epoch } = release.body
-  const used = own.filter((one) => one.epoch === epoch).length
+  const used = own.filter((entry) => entry.epoch === epoch).length
   if (used < PER_EPOCH) return
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',
@@ -77,20 +77,20 @@ export function refuseBrake(
   )
 }
 
-/** A brake under the resume number in force; nodes count it from when they receive it. */
+/** Drafts a brake under the current resume number. Its duration starts when a node receives it. */
 export function draftBrake(
-  believed: Believed,
+  trustState: Believed,
   release: KnownRelease,
-  { wish, seq }: { readonly wish: BrakeWish; readonly seq: number }
+  { wish: request, seq }: { readonly wish: BrakeWish; readonly seq: number }
 ): EvidenceDraft {
-  checkBrakeTime(wish.forMs)
-  const { reason, note } = wish
+  checkBrakeTime(request.forMs)
+  const { reason, note } = request
   return {
     subject: release.id.subarray(0, 16),
     stage: 0,
-    interval: resumeNumber(believed, release.id),
+    interval: resumeNumber(trustState, release.id),
     seq,
-    ttlS: Math.floor(wish.forMs / SECOND),
+    ttlS: Math.floor(request.forMs / SECOND),
     body: { tag: 'brake', brake: { reason, severity: 0, evidence: alloc(32), note } }
   }
 }

@@ -1,3 +1,4 @@
+/** Endorsements: approval of a release by a key outside the trust. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { SECOND } from '../../base/units.ts'
@@ -9,13 +10,13 @@ import { toShortName } from '../../trust/names.ts'
 import { verifyEvidence } from '../../trust/sign.ts'
 
 export interface EndorseWish {
-  /** False: takes back what was said before. */
+  /** False withdraws an earlier endorsement. */
   readonly given: boolean
-  /** How long it counts, in ms from now; null: as long as the release. */
+  /** Validity from now; null means no expiry. */
   readonly forMs: number | null
 }
 
-/** Who must endorse a release; `NOTHING_TO_DO` where it names nobody. */
+/** Returns the release's required endorser. Throws `NOTHING_TO_DO` if it has none. */
 export function endorserFor({ id, body }: KnownRelease): Endorser {
   const endorser = endorserOf(body.policy.ext)
   if (typeof endorser !== 'string') return endorser
@@ -25,22 +26,22 @@ export function endorserFor({ id, body }: KnownRelease): Endorser {
 }
 
 /**
- * An endorsement signed by whoever `sign` asks. Its number is the time in seconds, so that who
- * signs elsewhere need remember nothing. `BAD_SIGNATURE` when it is not of the key that is named.
+ * Signs an endorsement. The timestamp is the sequence number, so external signers need no state.
+ * Throws `BAD_SIGNATURE` if the signature is not the endorser's.
  */
 export async function signEndorse(
   network: Bytes,
   release: KnownRelease,
-  wish: EndorseWish,
-  by: { readonly sign: (message: Bytes) => Promise<Bytes>; readonly nowMs: number }
+  request: EndorseWish,
+  signer: { readonly sign: (message: Bytes) => Promise<Bytes>; readonly nowMs: number }
 ): Promise<Evidence> {
   const endorser = endorserFor(release)
-  const tsS = Math.floor(by.nowMs / SECOND)
-  const ttlS = wish.forMs === null ? 0 : Math.floor(wish.forMs / SECOND)
-  if (wish.forMs !== null && ttlS < 1) {
+  const tsS = Math.floor(signer.nowMs / SECOND)
+  const ttlS = request.forMs === null ? 0 : Math.floor(request.forMs / SECOND)
+  if (request.forMs !== null && ttlS < 1) {
     throw new OtaError('USAGE', 'the endorsement would be over before anybody hears it')
   }
-  const endorse = { release: release.id, given: wish.given }
+  const endorse = { release: release.id, given: request.given }
   const unsigned = encodeEvidence(network, endorser.key, tsS, {
     subject: release.id.slice(0, 16),
     stage: 0,
@@ -49,7 +50,7 @@ export async function signEndorse(
     ttlS,
     body: { tag: 'endorse', endorse }
   })
-  const evidence = sealEvidence(unsigned, await by.sign(unsigned.canonical))
+  const evidence = sealEvidence(unsigned, await signer.sign(unsigned.canonical))
   if (verifyEvidence(evidence)) return evidence
   const who = `"${endorser.name}" (${toShortName(endorser.key)})`
   throw new OtaError('BAD_SIGNATURE', `that signature is not of ${who}, whom the release names`, {
@@ -57,7 +58,6 @@ export async function signEndorse(
   })
 }
 
-/** Whether a key here is the one that the release names. */
 export function isEndorser(release: KnownRelease, key: Bytes): boolean {
   return equal(endorserFor(release).key, key)
 }

@@ -1,3 +1,4 @@
+/** Signs brakes, attestations and beacons. */
 import { equal, type Bytes } from '../../base/bytes.ts'
 import { SECOND } from '../../base/units.ts'
 import {
@@ -16,76 +17,75 @@ import { draftAttest, type Compared } from './attest.ts'
 import { draftBeacon } from './beacon.ts'
 import { draftBrake, refuseBrake, type BrakeWish } from './brake.ts'
 
-/** Who signs, and when: `nowMs` is unix time. */
-interface Signing {
+interface SignOptions {
   readonly key: Pick<SigningKey, 'label' | 'key' | 'sign'>
   readonly nowMs: number
 }
 
 /**
- * Signs a brake with one key. What it says is written beside the key before it is signed, so that
- * numbers only rise and the limits hold over restarts. Throws as `refuseBrake`, `checkBrakeTime`.
+ * Journals the brake before signing it, so sequence numbers and limits survive restarts. Throws
+ * like `checkBrakeLimits` and `checkBrakeTime`.
  */
 export async function signBrake(
-  desk: Desk,
-  believed: Believed,
-  what: { readonly release: KnownRelease; readonly wish: BrakeWish },
-  { key, nowMs }: Signing
+  publisher: Desk,
+  trustState: Believed,
+  subject: { readonly release: KnownRelease; readonly wish: BrakeWish },
+  { key, nowMs }: SignOptions
 ): Promise<Evidence> {
-  const { network } = believed
-  const { release, wish } = what
-  const acted = await readActed(desk, key.label)
-  refuseBrake(acted, { network, release, nowMs })
-  const seq = nextSeq(acted, { kind: 'brake', network })
-  const draft = draftBrake(believed, release, { wish, seq })
+  const { network } = trustState
+  const { release, wish: request } = subject
+  const journal = await readActed(publisher, key.label)
+  refuseBrake(journal, { network, release, nowMs })
+  const seq = nextSeq(journal, { kind: 'brake', network })
+  const draft = draftBrake(trustState, release, { wish: request, seq })
   const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
-  await noteActed(desk, key.label, {
+  await noteActed(publisher, key.label, {
     kind: 'brake',
     network,
     release: release.id,
     epoch: release.body.epoch,
     seq,
     fromMs: nowMs,
-    untilMs: nowMs + wish.forMs,
+    untilMs: nowMs + request.forMs,
     id: evidenceId(unsigned)
   })
   return await seal(unsigned, key)
 }
 
-/** Signs what a builder obtained, equal or not; a later word of the key has a higher number. */
+/** Signs an attestation, matching or not, with the key's next sequence number. */
 export async function signAttest(
-  desk: Desk,
+  publisher: Desk,
   network: Bytes,
-  what: { readonly release: KnownRelease; readonly compared: Compared },
-  { key, nowMs }: Signing
+  subject: { readonly release: KnownRelease; readonly compared: Compared },
+  { key, nowMs }: SignOptions
 ): Promise<Evidence> {
-  const { release, compared } = what
-  const acted = await readActed(desk, key.label)
-  const seq = nextSeq(acted, { kind: 'attest', network })
+  const { release, compared } = subject
+  const journal = await readActed(publisher, key.label)
+  const seq = nextSeq(journal, { kind: 'attest', network })
   const draft = draftAttest(release, compared, seq)
   const unsigned = encodeEvidence(network, key.key, inSeconds(nowMs), draft)
   const id = evidenceId(unsigned)
   const { epoch } = release.body
   const times = { fromMs: nowMs, untilMs: nowMs }
-  const said = { kind: 'attest', network, release: release.id, epoch, seq, ...times, id } as const
-  await noteActed(desk, key.label, said)
+  const entry = { kind: 'attest', network, release: release.id, epoch, seq, ...times, id } as const
+  await noteActed(publisher, key.label, entry)
   return await seal(unsigned, key)
 }
 
-/** Signs what this home believes now; `heard` is the highest number peers know of the key. */
+/** Signs the current trust state. `seenSeq` is the key's highest number known to peers. */
 export async function signBeacon(
-  desk: Desk,
-  believed: Believed,
-  heard: number,
-  { key, nowMs }: Signing
+  publisher: Desk,
+  trustState: Believed,
+  seenSeq: number,
+  { key, nowMs }: SignOptions
 ): Promise<Evidence> {
-  const { network } = believed
-  const seq = await takeBeaconSeq(desk, key.label, { network, heard })
-  const draft = draftBeacon(believed, seq)
+  const { network } = trustState
+  const seq = await takeBeaconSeq(publisher, key.label, { network, heard: seenSeq })
+  const draft = draftBeacon(trustState, seq)
   return await seal(encodeEvidence(network, key.key, inSeconds(nowMs), draft), key)
 }
 
-/** The highest number among beacons of `key`; 0 if none is there. */
+/** Returns the highest sequence number among the beacons of `key`, or 0. */
 export function highestSeq(beacons: readonly Evidence[], key: Bytes): number {
   const own = beacons.filter(({ body, signer }) => body.tag === 'beacon' && equal(signer, key))
   return Math.max(0, ...own.map(({ seq }) => seq))

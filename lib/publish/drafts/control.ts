@@ -1,3 +1,4 @@
+/** Drafts pause, resume, abort and widen statements. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Control } from '../../records/authority/control.ts'
@@ -15,30 +16,30 @@ export interface ControlOptions {
   readonly floor: Floor
   /** Widen only: the stage to go to, as `watch` counts them; 0 otherwise. */
   readonly stage: number
-  /** Resume only: ids of what it lifts, each of them in `inForce`. */
+  /** Resume only: ids of the blockers to lift, each from `inForce`. */
   readonly lifts: readonly Bytes[]
-  /** Resume only: what it may lift. */
+  /** Resume only: the active blockers. */
   readonly inForce: readonly InForce[]
   /** Resume only: reporting keys that no longer count. */
   readonly exclude: readonly Bytes[]
-  /** Resume only: the highest number that a key here has signed; it signs none of them again. */
+  /** Resume only: the highest resume number signed by a local key. */
   readonly signed?: number
   readonly nowMs: number
 }
 
-/** Something that stands against a release, and that a resume may lift by its id. */
+/** An active restriction on a release, which a resume can lift by id. */
 export interface InForce {
   readonly id: Bytes
   readonly what: 'pause' | 'abort' | 'floor' | 'brake' | 'dispute'
-  /** Labels of who said it. */
+  /** Labels of its signers. */
   readonly by: readonly string[]
-  /** As they gave it, for people; may be empty. */
+  /** Free text; may be empty. */
   readonly reason: string
-  /** When it ends by itself, unix ms; null: not before a resume. */
+  /** Expiry in Unix ms; null if it lasts until lifted. */
   readonly untilMs: number | null
 }
 
-/** What single keys said of a release, as the evidence of this home shows it. */
+/** Locally known brakes and disputes of a release. */
 export interface Against {
   readonly brakes: readonly {
     readonly id: Bytes
@@ -56,21 +57,21 @@ export interface Against {
 }
 
 /**
- * A pause, resume, abort or widen of `release`, as a draft. The trust it names decides whose
- * signatures refuse; a resume takes the next number, the others the number in force. Throws
- * `CONTROL_OUT_OF_BOUNDS` for a stage outside the signed plan (S66).
+ * Drafts a control under the current trust, which determines the valid signers. A resume takes the
+ * next resume number; other actions use the current one. Throws `CONTROL_OUT_OF_BOUNDS` for a stage
+ * outside the signed plan (S66).
  */
 export function draftControl(
-  believed: Believed,
+  trustState: Believed,
   release: KnownRelease,
   options: ControlOptions
 ): Draft {
   const { action } = options
-  const number = resumeNumber(believed, release.id)
-  if (action === 'resume') refuseIdleResume(release, options)
-  if (action === 'widen') refuseOutOfPlan(release, options.stage)
+  const number = resumeNumber(trustState, release.id)
+  if (action === 'resume') checkLifts(release, options)
+  if (action === 'widen') checkWidenStage(release, options.stage)
   const control: Control = {
-    head: headOf(currentTrust(believed), options.nowMs),
+    head: headOf(currentTrust(trustState), options.nowMs),
     action,
     release: release.id,
     resume: action === 'resume' ? Math.max(number, options.signed ?? 0) + 1 : number,
@@ -81,53 +82,53 @@ export function draftControl(
     reason: options.reason,
     ext: []
   }
-  return draftOf(believed.network, { tag: 'control', control })
+  return draftOf(trustState.network, { tag: 'control', control })
 }
 
-/** Everything in force against a release: refusals of a quorum, brakes and disputes of one key. */
+/** Lists the active pauses, aborts, floors, brakes and disputes of a release. */
 export function inForce(
-  believed: Believed,
+  trustState: Believed,
   release: Bytes,
   { brakes, disputes }: Against
 ): readonly InForce[] {
-  const { paused, aborted, floor } = refusals(believed, release)
+  const { paused, aborted, floor } = refusals(trustState, release)
   const found = [
-    ...paused.map((id) => refusalOf(believed, id, 'pause')),
-    ...aborted.map((id) => refusalOf(believed, id, 'abort'))
+    ...paused.map((id) => toBlocker(trustState, id, 'pause')),
+    ...aborted.map((id) => toBlocker(trustState, id, 'abort'))
   ]
   const named = new Set(found.map(({ id }) => toHex(id)))
-  if (floor !== null && !named.has(toHex(floor.by)) && !isLifted(believed, floor.by)) {
-    found.push(refusalOf(believed, floor.by, 'floor'))
+  if (floor !== null && !named.has(toHex(floor.by)) && !isLifted(trustState, floor.by)) {
+    found.push(toBlocker(trustState, floor.by, 'floor'))
   }
-  const alone: InForce[] = brakes.map(({ id, label, reason, note, untilMs }) => {
+  const singleKey: InForce[] = brakes.map(({ id, label, reason, note, untilMs }) => {
     const text = reason === 'other' ? note : `${reason}: ${note}`
     return { id, what: 'brake', by: [label], reason: text, untilMs }
   })
   for (const { id, label, organisation, treeDigest } of disputes) {
     const reason = `${organisation} built ${toShortName(treeDigest)}`
-    alone.push({ id, what: 'dispute', by: [label], reason, untilMs: null })
+    singleKey.push({ id, what: 'dispute', by: [label], reason, untilMs: null })
   }
-  return [...found, ...alone]
+  return [...found, ...singleKey]
 }
 
-function refusalOf(believed: Believed, id: Bytes, what: InForce['what']): InForce {
-  const any = believed.held.get(toHex(id))?.any
+function toBlocker(trustState: Believed, id: Bytes, what: InForce['what']): InForce {
+  const any = trustState.held.get(toHex(id))?.any
   const untilMs = null
   if (any?.tag === 'control') {
-    const by = labelsOf(believed, any.known.signers)
+    const by = labelsOf(trustState, any.known.signers)
     return { id, what, by, reason: any.known.body.reason, untilMs }
   }
-  // a floor may be set by a release, which says nothing about why
+  // A floor set by a release has no reason text.
   return {
     id,
     what,
-    by: any === undefined ? [] : labelsOf(believed, any.known.signers),
+    by: any === undefined ? [] : labelsOf(trustState, any.known.signers),
     reason: '',
     untilMs
   }
 }
 
-/** Labels of keys as the newest trust that lists them gives them; strangers are left out. */
+/** Looks up each key's label in the newest trust that lists it. Unknown keys are omitted. */
 export function labelsOf({ trusts }: Believed, keys: readonly Bytes[]): readonly string[] {
   return keys.flatMap((key) => {
     for (const { body } of trusts.toReversed()) {
@@ -139,7 +140,7 @@ export function labelsOf({ trusts }: Believed, keys: readonly Bytes[]): readonly
   })
 }
 
-/** The trust that statements name now; throws `TRUST_GAP` before there is one. */
+/** Throws `TRUST_GAP` if there is no trust yet. */
 export function currentTrust({ trust }: Believed): KnownTrust {
   if (trust !== null) return trust
   throw new OtaError('TRUST_GAP', 'no trust is here yet', {
@@ -147,26 +148,26 @@ export function currentTrust({ trust }: Believed): KnownTrust {
   })
 }
 
-/** What types 2 to 5 begin with. */
+/** Builds the header shared by statement types 2 to 5. */
 export function headOf(trust: KnownTrust, nowMs: number): Head {
   return { trustVersion: trust.body.version, trustId: trust.id, issuedMs: nowMs }
 }
 
-function refuseIdleResume({ id }: KnownRelease, { lifts, inForce: known }: ControlOptions): void {
-  const stranger = lifts.find((lift) => !known.some((one) => equal(one.id, lift)))
-  if (stranger === undefined) return
-  throw new OtaError('USAGE', `${toShortName(stranger)} is not in force on ${toShortName(id)}`)
+function checkLifts({ id }: KnownRelease, { lifts, inForce: known }: ControlOptions): void {
+  const unknownId = lifts.find((lift) => !known.some((blocker) => equal(blocker.id, lift)))
+  if (unknownId === undefined) return
+  throw new OtaError('USAGE', `${toShortName(unknownId)} is not in force on ${toShortName(id)}`)
 }
 
-/** The first stage is begun by nobody's leave, and the list ends where it was signed to end. */
-function refuseOutOfPlan({ id, body }: KnownRelease, stage: number): void {
+/** A widen can target stage 2 up to the last stage of the signed plan. */
+function checkWidenStage({ id, body }: KnownRelease, stage: number): void {
   const { plan } = body.policy
   const last = plan.stages.length
   if (!plan.small && stage >= 2 && stage <= last) return
   const what = `release ${toShortName(id)}`
   if (plan.small || last < 2) {
-    const why = plan.small ? 'goes node by node' : 'has one stage'
-    throw new OtaError('CONTROL_OUT_OF_BOUNDS', `${what} ${why}: there is no stage to widen to`)
+    const reason = plan.small ? 'goes node by node' : 'has one stage'
+    throw new OtaError('CONTROL_OUT_OF_BOUNDS', `${what} ${reason}: there is no stage to widen to`)
   }
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',

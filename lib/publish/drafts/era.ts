@@ -1,3 +1,4 @@
+/** Drafts statements that announce, schedule and cancel eras. */
 import { OtaError } from '../../base/errors.ts'
 import { DAY, HOUR, PPM } from '../../base/units.ts'
 import type { Era } from '../../records/authority/era.ts'
@@ -7,38 +8,39 @@ import type { Believed } from '../../trust/belief/believed.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 import { currentTrust, headOf } from './control.ts'
 
-/** Who is offline for a weekend must have heard of a date before it comes. */
+/** Long enough for a node that is offline over a weekend to learn the date. */
 const noticeMsMin = 72 * HOUR
-/** From here on a date stays as it is: a late word would reach only some. */
+/** A date is frozen this long before it arrives, since a change might not reach every node. */
 const fixedMs = 48 * HOUR
-/** Bits that eras may have; those above say "locked in" of the same eras. */
+/** Bits available to eras. Higher bits signal lock-in of the same eras. */
 const bitsMax = 16
-/** A bit is told for so long after its era began, for nodes that were away. */
+/** A bit stays reserved this long after its era begins, for nodes that were offline. */
 const bitStaysMs = 7 * DAY
-/** Nobody here knows when a counter gets there. */
+/** The start of a counter-based era is unknown, so its bit is reserved longer. */
 const countedBitStaysMs = 365 * DAY
 
-/** What an announcement asks for unless told otherwise. */
 export const usualTerms: EraTerms = { noticeMs: 7 * DAY, thresholdPpm: 950_000, censuses: 3 }
 
-/** What the share must be before a date, and how long everybody is told of it. */
+/** The support and notice period required to schedule an era. */
 export interface EraTerms {
   readonly noticeMs: number
   readonly thresholdPpm: number
   readonly censuses: number
 }
 
-interface Drafting {
+interface DraftOptions {
   readonly nowMs: number
-  /** The highest number that a key here has signed of this era; it signs none of them again. */
+  /** The era's highest sequence number signed by a local key. */
   readonly signed: number
 }
 
-/** Throws `USAGE` for an era that is under way already, and for terms out of range. */
+/**
+ * Throws `USAGE` if the name is invalid or in use, and `ERA_TOO_SOON` if the notice is too short.
+ */
 export function draftAnnounce(
-  believed: Believed,
+  trustState: Believed,
   name: string,
-  { terms, ...drafting }: Drafting & { readonly terms: EraTerms }
+  { terms, ...options }: DraftOptions & { readonly terms: EraTerms }
 ): Draft {
   if (!/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) {
     throw new OtaError('USAGE', `"${name}" is no name of an era`, {
@@ -50,77 +52,77 @@ export function draftAnnounce(
       hint: 'nodes that are switched off over a weekend must hear of it in time'
     })
   }
-  const plans = erasOf(believed)
-  const held = plans.find((plan) => plan.name === name)
-  if (held !== undefined && held.stand !== 'cancelled') {
-    throw new OtaError('USAGE', `era "${name}" is ${held.stand} already`, {
+  const plans = erasOf(trustState)
+  const existing = plans.find((plan) => plan.name === name)
+  if (existing !== undefined && existing.stand !== 'cancelled') {
+    throw new OtaError('USAGE', `era "${name}" is ${existing.stand} already`, {
       hint: `see: ota-publish era show`
     })
   }
-  const bit = freeBit(plans, drafting.nowMs)
-  return draftWord(believed, drafting, { ...terms, name, bit, seq: held?.seq ?? 0 }, {})
+  const bit = freeBit(plans, options.nowMs)
+  return draftEraStatement(trustState, options, { ...terms, name, bit, seq: existing?.seq ?? 0 }, {})
 }
 
 export interface DateWish {
   readonly date: EraDate
-  /** What the fleet does where the share is not there at the date. */
+  /** Behaviour if support is below the threshold at the date. */
   readonly onShort: Era['onShort']
-  /** The quorum asks for no share. */
+  /** Require no minimum support. */
   readonly forced: boolean
-  /** How much of the fleet supports it, as seen from here. */
+  /** Observed fleet support. */
   readonly readiness: Readiness
 }
 
 /**
- * The date of an announced era, or another one. Throws `ERA_TOO_SOON` within its notice, in the
- * last 48 hours before the date that stands, and beyond the trust; `ERA_SHARE_LOW` where too few
- * support it, unless it is forced or the fleet itself is to confirm the date.
+ * Sets or moves an era's date. Throws `ERA_TOO_SOON` within the notice period, within 48 hours of
+ * the existing date, or past trust expiry. Throws `ERA_SHARE_LOW` if support is too low, unless the
+ * date is forced or left to the fleet to confirm.
  */
 export function draftDate(
-  believed: Believed,
+  trustState: Believed,
   name: string,
-  { date, onShort, forced, readiness, ...drafting }: Drafting & DateWish
+  { date, onShort, forced, readiness, ...options }: DraftOptions & DateWish
 ): Draft {
-  const open = openEra(believed, name)
-  // A date that was forced asked for no share: the next one is judged again.
+  const open = requireActiveEra(trustState, name)
+  // A forced date has threshold 0; a new date needs support again.
   const plan = { ...open, thresholdPpm: open.thresholdPpm || usualTerms.thresholdPpm }
-  const { nowMs } = drafting
-  refuseLate(plan, nowMs, 'moved')
-  if (date.source === 'time') refuseEarly(believed, plan, date.atMs, nowMs)
+  const { nowMs } = options
+  checkNotFrozen(plan, nowMs, 'moved')
+  if (date.source === 'time') checkDateRange(trustState, plan, date.atMs, nowMs)
   if (date.source === 'counter' && onShort !== 'force') {
     throw new OtaError('USAGE', 'only a date by time can be left to the fleet', {
       hint: 'a counter tells nobody how long there is to agree'
     })
   }
-  if (!forced && onShort === 'force') refuseShort(plan, readiness)
+  if (!forced && onShort === 'force') checkSupport(plan, readiness)
   const at =
     date.source === 'time'
       ? ({ source: 'time', counter: '', at: date.atMs } as const)
       : ({ source: 'counter', counter: date.counter, at: date.at } as const)
   const thresholdPpm = forced ? 0 : plan.thresholdPpm
-  return draftWord(believed, drafting, plan, { action: 'date', ...at, onShort, thresholdPpm })
+  return draftEraStatement(trustState, options, plan, { action: 'date', ...at, onShort, thresholdPpm })
 }
 
 /** Throws `ERA_TOO_SOON` in the last 48 hours before its date, unless `late` is accepted. */
 export function draftCancel(
-  believed: Believed,
+  trustState: Believed,
   name: string,
-  { late, ...drafting }: Drafting & { readonly late: boolean }
+  { late, ...options }: DraftOptions & { readonly late: boolean }
 ): Draft {
-  const plan = openEra(believed, name)
-  refuseLate(plan, drafting.nowMs, late ? 'begun' : 'cancelled')
-  return draftWord(believed, drafting, plan, { action: 'cancel' })
+  const plan = requireActiveEra(trustState, name)
+  checkNotFrozen(plan, options.nowMs, late ? 'begun' : 'cancelled')
+  return draftEraStatement(trustState, options, plan, { action: 'cancel' })
 }
 
-function draftWord(
-  believed: Believed,
-  { nowMs, signed }: Drafting,
+function draftEraStatement(
+  trustState: Believed,
+  { nowMs, signed }: DraftOptions,
   plan: EraTerms & Pick<EraPlan, 'name' | 'bit' | 'seq'>,
   fields: Partial<Era>
 ): Draft {
   const { name, bit, noticeMs, thresholdPpm, censuses } = plan
   const era: Era = {
-    head: headOf(currentTrust(believed), nowMs),
+    head: headOf(currentTrust(trustState), nowMs),
     action: 'announce',
     name,
     bit,
@@ -135,11 +137,11 @@ function draftWord(
     ext: [],
     ...fields
   }
-  return draftOf(believed.network, { tag: 'era', era })
+  return draftOf(trustState.network, { tag: 'era', era })
 }
 
-function openEra(believed: Believed, name: string): EraPlan {
-  const plan = erasOf(believed).find((one) => one.name === name)
+function requireActiveEra(trustState: Believed, name: string): EraPlan {
+  const plan = erasOf(trustState).find((era) => era.name === name)
   if (plan !== undefined && plan.stand !== 'cancelled') return plan
   const what = plan === undefined ? 'is not announced' : 'is cancelled'
   throw new OtaError('USAGE', `era "${name}" ${what}`, {
@@ -147,7 +149,7 @@ function openEra(believed: Believed, name: string): EraPlan {
   })
 }
 
-function refuseLate(
+function checkNotFrozen(
   { name, date }: EraPlan,
   nowMs: number,
   what: 'moved' | 'cancelled' | 'begun'
@@ -165,7 +167,7 @@ function refuseLate(
   })
 }
 
-function refuseEarly({ trust }: Believed, plan: EraPlan, atMs: number, nowMs: number): void {
+function checkDateRange({ trust }: Believed, plan: EraPlan, atMs: number, nowMs: number): void {
   const { noticeMs, name } = plan
   if (atMs < nowMs + noticeMs) {
     const hours = Math.round(noticeMs / HOUR)
@@ -182,7 +184,7 @@ function refuseEarly({ trust }: Believed, plan: EraPlan, atMs: number, nowMs: nu
   })
 }
 
-function refuseShort({ name, thresholdPpm, censuses }: EraPlan, readiness: Readiness): void {
+function checkSupport({ name, thresholdPpm, censuses }: EraPlan, readiness: Readiness): void {
   if (readiness.ready) return
   const { share, inRow } = readiness
   const have = share.voices === 0 ? 'nobody was heard' : `${percent(share.ppm)} support it`
@@ -201,7 +203,7 @@ function percent(ppm: number): string {
   return `${Math.floor(ppm / (PPM / 1_000)) / 10} %`
 }
 
-/** The lowest bit that no era needs: two with one bit would count for each other. */
+/** Returns the lowest unused bit. Eras sharing a bit would count each other's support. */
 function freeBit(plans: readonly EraPlan[], nowMs: number): number {
   const isOver = ({ stand, date, issuedMs }: EraPlan): boolean => {
     if (date?.source === 'time') return date.atMs + bitStaysMs <= nowMs

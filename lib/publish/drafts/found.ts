@@ -1,3 +1,4 @@
+/** Drafts a network's first trust, and validates and describes trust thresholds. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { DAY } from '../../base/units.ts'
@@ -7,13 +8,13 @@ import { wireVersions } from '../../records/frames/standing.ts'
 import type { Card } from '../../records/people.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 
-/** Somebody who builds from source and attests what came of it. */
+/** A party that builds from source and attests the result. */
 export interface Builder {
   readonly organisation: string
   readonly card: Card
 }
 
-/** What `init` was told. Thresholds left null get a majority, brake 1. */
+/** Options of `init`. Null thresholds default to a majority, or 1 for brake. */
 export interface Founding {
   readonly name: string
   readonly cards: readonly Card[]
@@ -22,7 +23,7 @@ export interface Founding {
   readonly brake: number | null
   readonly enrollers: readonly Card[]
   readonly drawers: readonly Card[]
-  /** Online keys that say what is newest. */
+  /** Online keys that announce the latest state. */
   readonly beacons: readonly Card[]
   readonly builders: readonly Builder[]
   /** Organisations that must attest a release; null: one, if there is any builder. */
@@ -37,42 +38,42 @@ export interface Founding {
 const FEEDS_MAX = 4
 
 /**
- * The first trust of a network, as a draft that every key in it must sign. `USAGE` for thresholds
- * out of reach, `SPLIT_QUORUM` for a root or release threshold that two disjoint groups can meet
- * (S95), `BAD_TRUST` for a key under two labels (S3).
+ * Drafts the first trust, which every listed key must sign. Throws `USAGE` for unreachable
+ * thresholds, `SPLIT_QUORUM` if disjoint groups can meet the root or release threshold (S95), and
+ * `BAD_TRUST` for a key with two labels (S3).
  */
-export function foundNetwork(founding: Founding): Draft {
-  const { cards, nowMs } = founding
+export function foundNetwork(options: Founding): Draft {
+  const { cards, nowMs } = options
   const members = cards.map(memberOf)
   const majority = Math.floor(cards.length / 2) + 1
   const roles: Role[] = [
-    { role: ROLE.root, threshold: founding.root ?? majority, members },
-    { role: ROLE.release, threshold: founding.release ?? majority, members },
-    { role: ROLE.brake, threshold: founding.brake ?? 1, members }
+    { role: ROLE.root, threshold: options.root ?? majority, members },
+    { role: ROLE.release, threshold: options.release ?? majority, members },
+    { role: ROLE.brake, threshold: options.brake ?? 1, members }
   ]
-  roles.push(...furtherRoles(founding))
+  roles.push(...optionalRoles(options))
   const trust: Trust = {
-    name: founding.name,
+    name: options.name,
     version: 1,
     epoch: 1,
     issuedMs: nowMs,
-    expiresMs: nowMs + founding.expiresMs,
+    expiresMs: nowMs + options.expiresMs,
     roles,
-    membership: founding.membership,
-    access: founding.access,
+    membership: options.membership,
+    access: options.access,
     feeds: feedsOf(cards),
     protoLow: wireVersions.low,
     protoHigh: wireVersions.high,
     ext: []
   }
-  checkThresholds(trust, founding.allowSplit)
+  checkThresholds(trust, options.allowSplit)
   return draftOf(null, { tag: 'trust', trust })
 }
 
-/** The roles a network may do without; one without members is left out. */
-function furtherRoles(founding: Founding): readonly Role[] {
-  const { beacons, drawers, builders, enrollers } = founding
-  if (builders.length === 0 && founding.attest !== null) {
+/** Builds the optional roles that have members. */
+function optionalRoles(options: Founding): readonly Role[] {
+  const { beacons, drawers, builders, enrollers } = options
+  if (builders.length === 0 && options.attest !== null) {
     throw new OtaError('USAGE', '--attest needs builders', {
       hint: 'name them: --builder ORG=CARD'
     })
@@ -80,24 +81,24 @@ function furtherRoles(founding: Founding): readonly Role[] {
   const all: readonly Role[] = [
     { role: ROLE.beacon, threshold: 1, members: beacons.map(memberOf) },
     { role: ROLE.draw, threshold: 1, members: drawers.map(drawerOf) },
-    { role: ROLE.build, threshold: founding.attest ?? 1, members: builders.map(builderOf) },
+    { role: ROLE.build, threshold: options.attest ?? 1, members: builders.map(builderOf) },
     { role: ROLE.enrol, threshold: 1, members: enrollers.map(memberOf) }
   ]
   return all.filter(({ members }) => members.length > 0)
 }
 
 /**
- * Refuses thresholds nobody can meet, and those two disjoint quorums can meet (S95). `flag` is how
- * a threshold is given: `--root 2`, `--need root=2`.
+ * Rejects unreachable thresholds and those that disjoint groups can meet (S95). `flag` formats the
+ * option for hints: `--root 2` or `--need root=2`.
  */
 export function checkThresholds(
   trust: Trust,
   allowSplit: boolean,
   flag: (role: string) => string = (role) => `--${role} `
 ): void {
-  refuseTwinLabels(trust)
+  checkUniqueLabels(trust)
   for (const name of ['root', 'release', 'brake'] as const) {
-    const role = trust.roles.find((one) => one.role === ROLE[name])
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
     const size = role?.members.length ?? 0
     const need = role?.threshold ?? 0
     if (need < 1 || need > size) {
@@ -118,8 +119,8 @@ export function checkThresholds(
   }
 }
 
-/** People drop and ask for each other by label, so two keys never share one. */
-function refuseTwinLabels({ roles }: Trust): void {
+/** Commands identify signers by label, so labels must be unique. */
+function checkUniqueLabels({ roles }: Trust): void {
   const keys = new Map<string, string>()
   for (const { key, label } of roles.flatMap(({ members }) => members)) {
     const hex = toHex(key)
@@ -132,33 +133,33 @@ function refuseTwinLabels({ roles }: Trust): void {
   }
 }
 
-/** What a trust means in words, for `init` and `trust show`: who may do what, who may be lost. */
+/** Summarises permissions and tolerance of key loss for `init` and `trust show`. */
 export function explainTrust(trust: Trust): readonly string[] {
-  const part = (name: 'root' | 'release' | 'brake'): { k: number; n: number } => {
-    const role = trust.roles.find((one) => one.role === ROLE[name])
+  const quorum = (name: 'root' | 'release' | 'brake'): { k: number; n: number } => {
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
     return { k: role?.threshold ?? 0, n: role?.members.length ?? 0 }
   }
-  const [root, release, brake] = [part('root'), part('release'), part('brake')]
+  const [root, release, brake] = [quorum('root'), quorum('release'), quorum('brake')]
   const days = Math.floor((trust.expiresMs - trust.issuedMs) / DAY)
   const again = Math.max(0, days - 60)
   const sentences = [
     `any ${root.k} of ${root.n} may change keys`,
     `any ${release.k} of ${release.n} may release`,
     `any ${brake.k} of ${brake.n} may brake for a day`,
-    invitesOf(trust)
+    describeEnrolment(trust)
   ]
   return [
     sentences.join(', '),
-    [lossesOf(release, root), ...attestsOf(trust), beaconsOf(trust)].join('; '),
+    [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join('; '),
     `trust ${trust.version} expires in ${days} days, re-sign from day ${again}`
   ]
 }
 
-/** What `init` and `trust propose` warn about: nobody may be lost, one key decides alone. */
+/** Warns about roles that have one key or cannot survive losing one. */
 export function warningsOf(trust: Trust): readonly string[] {
   const warnings: string[] = []
   for (const name of ['root', 'release'] as const) {
-    const role = trust.roles.find((one) => one.role === ROLE[name])
+    const role = trust.roles.find((entry) => entry.role === ROLE[name])
     const [need, size] = [role?.threshold ?? 0, role?.members.length ?? 0]
     if (size === 1) warnings.push(`role ${name} is one key: whoever has it decides alone`)
     else if (need === size) {
@@ -172,7 +173,7 @@ export function memberOf(card: Card): Member {
   return { key: card.key, label: card.label, draw: null, organisation: null }
 }
 
-/** A builder counts for an organisation, once however many keys it has (S54). */
+/** An organisation counts once, however many builder keys it has (S54). */
 export function builderOf({ organisation, card }: Builder): Member {
   return { ...memberOf(card), organisation }
 }
@@ -184,37 +185,37 @@ export function drawerOf(card: Card): Member {
   return { ...memberOf(card), draw: card.draw }
 }
 
-function invitesOf(trust: Trust): string {
+function describeEnrolment(trust: Trust): string {
   if (trust.membership === 'open') return 'anyone may join'
-  const enrollers = trust.roles.find((one) => one.role === ROLE.enrol)?.members ?? []
+  const enrollers = trust.roles.find((entry) => entry.role === ROLE.enrol)?.members ?? []
   const labels = enrollers.map(({ label }) => label).join(' or ')
   return `${labels} ${enrollers.length === 1 ? 'invites' : 'invite'}`
 }
 
-function attestsOf(trust: Trust): readonly string[] {
+function describeAttestation(trust: Trust): readonly string[] {
   const build = trust.roles.find(({ role }) => role === ROLE.build)
   if (build === undefined) return []
   const all = new Set(build.members.map(({ organisation }) => organisation)).size
   return [`${build.threshold} of ${all} organisation${all === 1 ? '' : 's'} must attest`]
 }
 
-function beaconsOf(trust: Trust): string {
+function describeBeacons(trust: Trust): string {
   const beacon = trust.roles.find(({ role }) => role === ROLE.beacon)
   if (beacon === undefined) return 'no beacon, freshness is trust expiry'
   const { threshold, members } = beacon
   return `fresh by ${threshold} of ${members.length} beacon${members.length === 1 ? '' : 's'}`
 }
 
-type Part = { readonly k: number; readonly n: number }
+type Quorum = { readonly k: number; readonly n: number }
 
-function lossesOf(release: Part, root: Part): string {
+function describeKeyLoss(release: Quorum, root: Quorum): string {
   const signers = release.n - release.k
   const roots = root.n - root.k
   const text = `you may lose ${signers} signer${signers === 1 ? '' : 's'}`
   return signers === roots ? text : `${text}, ${roots} of root`
 }
 
-/** Feeds of the first four cards: any of them suffices. */
+/** Returns the first four distinct feeds; any one is enough to publish. */
 function feedsOf(cards: readonly Card[]): readonly Bytes[] {
   const feeds = new Map(cards.map(({ feed }) => [toHex(feed), feed]))
   return [...feeds.values()].slice(0, FEEDS_MAX)

@@ -1,3 +1,4 @@
+/** Creates, records and reads invite files. */
 import { alloc, concat, fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { membershipBytesMax } from '../../base/limits.ts'
@@ -28,25 +29,25 @@ export interface InviteOptions {
   /** 1 to 65,535: how many nodes may join with it. */
   readonly slots: number
   readonly labels: readonly Label[]
-  /** 0: certificates may be made from it for ever. */
+  /** Deadline for issuing certificates; 0 means none. */
   readonly notAfterMs: number
   readonly nowMs: number
-  /** 1 to 65,535: what each of its nodes weighs; absent: 1. */
+  /** Weight of each node, 1 to 65,535. Defaults to 1. */
   readonly weight?: number
-  /** Its slots may vote on releases; absent: they may not. */
+  /** Whether its nodes may vote on releases. Defaults to false. */
   readonly mayVote?: boolean
 }
 
 /**
- * An invite with a fresh key pair, signed by an enrol key, and the newest join string in it. The
- * file is a secret: whoever has it can join. Throws `BAD_KEY` for a key that may not invite.
+ * Creates an invite with a new key pair and the latest checkpoint. The file is secret, since it
+ * grants membership. Throws `BAD_KEY` if the key lacks the enrol role.
  */
 export async function makeInvite(
-  desk: Desk,
-  believed: Believed,
+  publisher: Desk,
+  trustState: Believed,
   { key, options }: { readonly key: SigningKey; readonly options: InviteOptions }
 ): Promise<Bytes> {
-  const trust = currentTrust(believed)
+  const trust = currentTrust(trustState)
   if (trust.body.membership === 'open') {
     throw new OtaError('USAGE', `${trust.body.name} is open: nobody needs an invite`)
   }
@@ -61,11 +62,11 @@ export async function makeInvite(
       hint: 'give --until a duration from now, as 14d'
     })
   }
-  const seed = desk.dice.fill(alloc(32))
+  const seed = publisher.dice.fill(alloc(32))
   const pair = keyPairFromSeed(seed)
   try {
     const canonical = encodeInvite({
-      network: believed.network,
+      network: trustState.network,
       invite: pair.key,
       issuedMs: options.nowMs,
       notAfterMs: options.notAfterMs,
@@ -76,7 +77,7 @@ export async function makeInvite(
       enrol: key.key,
       ext: []
     })
-    refuseLong(believed.network, canonical, { invite: pair.key, issuedMs: options.nowMs })
+    checkMembershipSize(trustState.network, canonical, { invite: pair.key, issuedMs: options.nowMs })
     const invite = decodeInvite(concat([canonical, await key.sign(canonical)]))
     const join = { version: trust.body.version, trustId: trust.id }
     return encodeInviteFile({ invite, seed, join })
@@ -87,29 +88,28 @@ export async function makeInvite(
 }
 
 /**
- * Writes an invite file where only its owner reads it; never over another file. Its key and slots
- * are noted in this home first, so that it can be revoked by name when the file is gone.
+ * Writes a new owner-only file. The invite is recorded in the home first, so it can be revoked
+ * after the file is lost.
  */
-export async function writeInvite(desk: Desk, path: string, file: Bytes): Promise<void> {
-  if ((await desk.disk.stat(path)) !== null) {
+export async function writeInvite(publisher: Desk, path: string, file: Bytes): Promise<void> {
+  if ((await publisher.disk.stat(path)) !== null) {
     throw new OtaError('USAGE', `${path} exists already`, { hint: 'name another file with -o' })
   }
   const { invite } = decodeInviteFile(file)
   const line = `${toName(invite.network)} ${toName(invite.invite)} ${invite.slots}\n`
-  await desk.disk.append(invitesPath(desk), fromText(line))
-  await desk.disk.create(path, toLine(file), 0o600)
+  await publisher.disk.append(invitesPath(publisher), fromText(line))
+  await publisher.disk.create(path, toLine(file), 0o600)
 }
 
-/** An invite that was made in this home. */
 export interface KeptInvite {
   readonly network: Bytes
   readonly invite: Bytes
   readonly slots: number
 }
 
-/** The invites made here, oldest first. */
-export async function keptInvites(desk: Desk): Promise<readonly KeptInvite[]> {
-  const bytes = await desk.disk.read(invitesPath(desk))
+/** Lists invites issued from this home, oldest first. */
+export async function keptInvites(publisher: Desk): Promise<readonly KeptInvite[]> {
+  const bytes = await publisher.disk.read(invitesPath(publisher))
   const lines = bytes === null ? [] : toText(bytes).split('\n')
   return lines.flatMap((line) => {
     const match = /^(\w{52}) (\w{52}) (\d+)$/.exec(line)
@@ -137,15 +137,17 @@ function checkLabels(labels: readonly Label[]): void {
     throw new OtaError('USAGE', `${labels.length} labels, an invite has at most ${LABELS_MAX}`)
   }
   const names = labels.map(({ name }) => name)
-  const twice = names.find((name, index) => names.indexOf(name) !== index)
-  if (twice === undefined) return
-  throw new OtaError('USAGE', `label "${twice}" is given twice`, {
+  const duplicate = names.find((name, index) => names.indexOf(name) !== index)
+  if (duplicate === undefined) return
+  throw new OtaError('USAGE', `label "${duplicate}" is given twice`, {
     hint: 'a node has one value of each: make an invite for each value'
   })
 }
 
-/** Invite and certificate travel together: what does not fit would fail at the node that joins. */
-function refuseLong(
+/**
+ * Invite and certificate are sent together, so an oversized invite would fail when a node joins.
+ */
+function checkMembershipSize(
   network: Bytes,
   canonical: Bytes,
   { invite, issuedMs }: { readonly invite: Bytes; readonly issuedMs: number }

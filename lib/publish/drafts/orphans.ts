@@ -1,3 +1,4 @@
+/** Finds releases and eras that would lose their quorum under a new trust. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { decodeEntry, normaliseEntries } from '../../records/authority/entries.ts'
@@ -12,14 +13,14 @@ import { toName, toShortName } from '../../trust/names.ts'
 import { isNewestEra } from '../../trust/views/digest.ts'
 import { refusals } from '../../trust/views/permission.ts'
 
-/** A signature on a release that is held here, to count under the trust that comes. */
+/** An extra signature on a known release, to count under the next trust. */
 export interface ReleaseAnswer {
   readonly release: KnownRelease
-  /** Verified over the release by whoever read it. */
+  /** Already verified by the caller. */
   readonly entry: Entry
 }
 
-/** What goes with a trust: who is given up, and who signed the live releases again. */
+/** Releases to drop and extra signatures to publish with a new trust. */
 export interface Taken {
   /** Releases that may lose their quorum. */
   readonly givenUp: readonly Bytes[]
@@ -31,33 +32,30 @@ interface Orphan {
   readonly count: Count
 }
 
-/**
- * Live and last releases that a raised epoch ends: nobody's signature could keep them, so whoever
- * raises it gives them up, and proposes again (S23).
- */
-export function endedByEpoch(believed: Believed, next: Trust): readonly KnownRelease[] {
+/** Lists in-use releases invalidated by a raised epoch. They must be proposed again (S23). */
+export function endedByEpoch(trustState: Believed, next: Trust): readonly KnownRelease[] {
   const { epoch } = next
-  return releasesInUse(believed).filter(({ body }) => body.epoch < epoch)
+  return releasesInUse(trustState).filter(({ body }) => body.epoch < epoch)
 }
 
 /**
- * Eras whose newest word `next` leaves without quorum: what has begun stays on the nodes that are
- * there, and neither they nor newcomers hear of the rest until it is signed again.
+ * Lists eras whose latest statement loses its quorum. Existing nodes keep an era that has begun,
+ * but the statement does not propagate until it is signed again.
  */
-export function lapsingEras(believed: Believed, next: Trust): readonly KnownEra[] {
-  const newest = believed.eras.filter((era) => isNewestEra(believed, era))
+export function lapsingEras(trustState: Believed, next: Trust): readonly KnownEra[] {
+  const newest = trustState.eras.filter((era) => isNewestEra(trustState, era))
   return newest.filter(({ signers }) => !isMet(countSigners(next, 'release', { signers })))
 }
 
 /**
- * Throws `ORPHANS_RELEASE` for live and last releases that `next` would leave without quorum, those
- * given up left out and the answers counted (S91). It names each, and who is to sign what.
+ * Throws `ORPHANS_RELEASE` if an in-use release would lose its quorum despite the extra signatures
+ * and is not dropped (S91). The error lists the required signers.
  */
-export function refuseOrphans(believed: Believed, next: Trust, taken: Taken): void {
-  const left = orphans(believed, next, taken)
+export function refuseOrphans(trustState: Believed, next: Trust, carryover: Taken): void {
+  const left = orphans(trustState, next, carryover)
   if (left.length === 0) return
   const names = left.map(({ release }) => nameOfRelease(release)).join(', ')
-  const asked = left.map((orphan) => whoSigns(next, orphan)).join('; ')
+  const asked = left.map((orphan) => signingHint(next, orphan)).join('; ')
   const first = toShortName(left[0]?.release.id ?? new Uint8Array(32))
   throw new OtaError('ORPHANS_RELEASE', `trust ${next.version} leaves ${names} without quorum`, {
     hint: `let ${asked}; give their answers to this commit too, or give up with --drop ${first}`,
@@ -68,10 +66,7 @@ export function refuseOrphans(believed: Believed, next: Trust, taken: Taken): vo
   })
 }
 
-/**
- * The releases with the answers in them, as statements for the feeds: under `next` each has more
- * signatures than before. Answers of keys that `next` does not list are left out.
- */
+/** Re-encodes releases with their extra signatures, omitting keys that `next` does not list. */
 export function improvedReleases(next: Trust, answers: readonly ReleaseAnswer[]): readonly Bytes[] {
   const releases = new Map(answers.map(({ release }) => [toHex(release.id), release]))
   const listed = new Set(membersOf(next, 'release').map(({ key }) => toHex(key)))
@@ -87,16 +82,16 @@ export function improvedReleases(next: Trust, answers: readonly ReleaseAnswer[])
   })
 }
 
-/** Answers of keys that the next trust does not let release: they help nobody. */
+/** Counts signatures from keys without the release role in `next`. */
 export function idleAnswers(next: Trust, answers: readonly ReleaseAnswer[]): number {
   const listed = new Set(membersOf(next, 'release').map(({ key }) => toHex(key)))
   return answers.filter(({ entry }) => !listed.has(signerOf(entry))).length
 }
 
-function orphans(believed: Believed, next: Trust, { givenUp, answers }: Taken): readonly Orphan[] {
-  return releasesInUse(believed)
+function orphans(trustState: Believed, next: Trust, { givenUp, answers }: Taken): readonly Orphan[] {
+  return releasesInUse(trustState)
     .filter(({ body }) => body.epoch >= next.epoch)
-    .filter(({ id }) => !givenUp.some((one) => equal(one, id)))
+    .filter(({ id }) => !givenUp.some((dropped) => equal(dropped, id)))
     .map((release) => {
       const own = answers.filter((answer) => equal(answer.release.id, release.id))
       const keys = own
@@ -108,20 +103,20 @@ function orphans(believed: Believed, next: Trust, { givenUp, answers }: Taken): 
     .filter(({ count }) => !isMet(count))
 }
 
-function releasesInUse(believed: Believed): readonly KnownRelease[] {
-  const channels = new Set(believed.releases.map(({ body }) => body.channel))
-  return [...channels].flatMap((channel) => inUse(believed, channel))
+function releasesInUse(trustState: Believed): readonly KnownRelease[] {
+  const channels = new Set(trustState.releases.map(({ body }) => body.channel))
+  return [...channels].flatMap((channel) => inUse(trustState, channel))
 }
 
-/** Newest release of a channel that is not refused, and those above it that still are live. */
-function inUse(believed: Believed, channel: string): readonly KnownRelease[] {
-  const admitted = admittedReleases(believed, channel)
-  const last = admitted.findIndex(({ id }) => refusals(believed, id).aborted.length === 0)
+/** Returns the newest non-aborted release, its predecessor and any newer releases. */
+function inUse(trustState: Believed, channel: string): readonly KnownRelease[] {
+  const admitted = admittedReleases(trustState, channel)
+  const last = admitted.findIndex(({ id }) => refusals(trustState, id).aborted.length === 0)
   return last < 0 ? admitted : admitted.slice(0, last + 2)
 }
 
 /** `c or d run: ota-publish sign cque4cxk`. */
-function whoSigns(next: Trust, { release, count }: Orphan): string {
+function signingHint(next: Trust, { release, count }: Orphan): string {
   const missing = membersOf(next, 'release').filter((member) => !count.signers.includes(member))
   const names = missing.map(({ label }: Member) => label).toSorted()
   const more = count.need - count.have

@@ -1,3 +1,4 @@
+/** Validates a release proposal and turns it into a draft. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Floor } from '../../records/authority/head.ts'
@@ -17,7 +18,7 @@ import { draftOf, type Draft } from '../papers/request.ts'
 
 export interface Proposal {
   readonly packs: readonly { readonly file: PackFile; readonly otaJson: OtaJson }[]
-  /** What the packs were built from; null: it is not released. */
+  /** Source of the packs; null if it is not published. */
   readonly source: Source | null
   readonly channel: string
   readonly kind: Release['kind']
@@ -30,36 +31,36 @@ export interface Proposal {
   readonly floor: Floor
   /** Labels of role `draw`. */
   readonly drawers: readonly string[]
-  /** The number to take; null: the next one that nobody here has seen or signed. */
+  /** Null selects the next number not seen or signed locally. */
   readonly seq: number | null
-  /** The highest numbers a key here has signed, 0 and −1 for none: of the channel, of draws. */
+  /** Highest locally signed sequence number (0 if none) and draw number (-1 if none). */
   readonly signed: { readonly seq: number; readonly draw: number }
   readonly nowMs: number
 }
 
 /**
- * A release as a draft: current epoch, next seq of its channel, the policy as it will be signed.
- * Throws `POLICY_INVALID` with the path of a bad field (S57), `USAGE` for what does not fit.
+ * Drafts a release in the current epoch. Throws `POLICY_INVALID` with the path of a bad field
+ * (S57), and `USAGE` for inconsistent input.
  */
-export function proposeRelease(believed: Believed, proposal: Proposal): Draft {
-  const trust = currentTrust(believed)
+export function proposeRelease(trustState: Believed, proposal: Proposal): Draft {
+  const trust = currentTrust(trustState)
   const { packs, channel } = proposal
   const label = proposal.label ?? packs[0]?.otaJson.version ?? ''
-  refuseTwins(packs, proposal.source !== null)
-  refuseIncomplete(packs)
+  checkOnePackPerPlatform(packs, proposal.source !== null)
+  checkComponents(packs)
   refusePreRelease(channel, label)
   const policy = withRequirements(
     proposal.policy,
     packs.map(({ otaJson }) => otaJson)
   )
   checkPolicy(policy, proposal.kind)
-  const drawers = drawerKeys(believed, proposal.drawers)
+  const drawers = drawerKeys(trustState, proposal.drawers)
   const { epoch } = trust.body
   const release: Release = {
     head: headOf(trust, proposal.nowMs),
     channel,
     epoch,
-    seq: seqFor(believed, { channel, epoch }, proposal),
+    seq: seqFor(trustState, { channel, epoch }, proposal),
     label,
     notes: proposal.notes,
     kind: proposal.kind,
@@ -68,27 +69,27 @@ export function proposeRelease(believed: Believed, proposal: Proposal): Draft {
     floor: proposal.floor,
     drawers,
     drawNumber:
-      drawers.length === 0 ? null : Math.max(nextDraw(believed), proposal.signed.draw + 1),
+      drawers.length === 0 ? null : Math.max(nextDraw(trustState), proposal.signed.draw + 1),
     artifacts: packs.map(({ file }) => file.artifact),
     source: proposal.source,
     policy,
     ext: []
   }
-  return draftOf(believed.network, { tag: 'release', release })
+  return draftOf(trustState.network, { tag: 'release', release })
 }
 
-/** The release a rollout of which may still be under way, before which `release` must wait. */
-export function waitsFor(believed: Believed, release: Release): KnownRelease | null {
+/** Returns the release whose rollout must end before this one starts. */
+export function waitsFor(trustState: Believed, release: Release): KnownRelease | null {
   if (release.supersedes !== null || release.fixes !== null) return null
-  return admittedReleases(believed, release.channel)[0] ?? null
+  return admittedReleases(trustState, release.channel)[0] ?? null
 }
 
 /**
- * One more than the highest number seen or signed here, or the one asked for: a corrected draft
- * takes the number above, since nobody signs one number twice (S98).
+ * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
+ * key never signs one twice (S98).
  */
-function seqFor(believed: Believed, { channel, epoch }: Place, { seq, signed }: Proposal): number {
-  const seen = highestSeq(believed, { channel, epoch })
+function seqFor(trustState: Believed, { channel, epoch }: ChannelEpoch, { seq, signed }: Proposal): number {
+  const seen = highestSeq(trustState, { channel, epoch })
   if (seq === null) return Math.max(seen, signed.seq) + 1
   if (seq > seen) return seq
   throw new OtaError('USAGE', `--seq ${seq}: ${channel} has a release with seq ${seen} already`, {
@@ -96,12 +97,12 @@ function seqFor(believed: Believed, { channel, epoch }: Place, { seq, signed }: 
   })
 }
 
-interface Place {
+interface ChannelEpoch {
   readonly channel: string
   readonly epoch: number
 }
 
-function highestSeq({ held }: Believed, { channel, epoch }: Place): number {
+function highestSeq({ held }: Believed, { channel, epoch }: ChannelEpoch): number {
   let highest = 0
   for (const { any } of held.values()) {
     if (any.tag !== 'release') continue
@@ -111,7 +112,7 @@ function highestSeq({ held }: Believed, { channel, epoch }: Place): number {
   return highest
 }
 
-/** Draw numbers are unique for ever in a network, whatever the channel (S100). */
+/** Draw numbers are never reused in a network, even across channels (S100). */
 function nextDraw({ held }: Believed): number {
   let next = 0
   for (const { any } of held.values()) {
@@ -121,19 +122,19 @@ function nextDraw({ held }: Believed): number {
   return next
 }
 
-function drawerKeys(believed: Believed, labels: readonly string[]): readonly Bytes[] {
-  const listed = membersOf(currentTrust(believed).body, 'draw')
+function drawerKeys(trustState: Believed, labels: readonly string[]): readonly Bytes[] {
+  const listed = membersOf(currentTrust(trustState).body, 'draw')
   return labels.map((label) => {
-    const member = listed.find((one) => one.label === label)
+    const member = listed.find((drawer) => drawer.label === label)
     if (member !== undefined) return member.key
-    const known = listed.map((one) => one.label).join(', ')
+    const known = listed.map((drawer) => drawer.label).join(', ')
     throw new OtaError('USAGE', `the trust lists no drawer "${label}"`, {
       hint: known === '' ? 'it lists none' : `it lists ${known}`
     })
   })
 }
 
-/** What a node must have is judged before the tree is here, so the release repeats `ota.json`. */
+/** Copies requirements from `ota.json`, because nodes check them before downloading the tree. */
 function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
   const { requires } = policy.who
   const daemon = all[0]?.requires.daemon ?? ''
@@ -149,11 +150,11 @@ function withRequirements(policy: Policy, all: readonly OtaJson[]): Policy {
     throw new OtaError('POLICY_INVALID', message)
   }
   const who = { ...policy.who, requires: { ...requires, daemon, schemas } }
-  return { ...policy, who, time: granted(policy.time, all) }
+  return { ...policy, who, time: extendTimeouts(policy.time, all) }
 }
 
-/** The fleet waits for a node as long as `ota.json` lets it migrate, start and shadow. */
-function granted(time: Policy['time'], all: readonly OtaJson[]): Policy['time'] {
+/** Extends the policy's timeouts to cover those in `ota.json`. */
+function extendTimeouts(time: Policy['time'], all: readonly OtaJson[]): Policy['time'] {
   const longest = (least: number, of: (ota: OtaJson) => number) => Math.max(least, ...all.map(of))
   return {
     ...time,
@@ -169,9 +170,9 @@ function sameNumbers(a: readonly number[], b: readonly number[]): boolean {
   return a.length === b.length && a.every((number, index) => number === b[index])
 }
 
-function refuseTwins(packs: Proposal['packs'], hasSource: boolean): void {
+function checkOnePackPerPlatform(packs: Proposal['packs'], hasSource: boolean): void {
   if (packs.length === 0) {
-    // without a signed tree digest a build would prove nothing, and no node could run it
+    // Without a signed tree digest, nodes could not verify a build.
     throw new OtaError('USAGE', 'propose needs a pack file', {
       hint: hasSource
         ? 'a source alone signs no tree: give the pack of what it builds too'
@@ -192,7 +193,7 @@ function refuseTwins(packs: Proposal['packs'], hasSource: boolean): void {
 }
 
 /** Nodes use all components of a release or none, so each platform must have them all (S51). */
-function refuseIncomplete(packs: Proposal['packs']): void {
+function checkComponents(packs: Proposal['packs']): void {
   const artifacts = packs.map(({ file }) => file.artifact)
   for (const { platform } of artifacts) {
     const { artifact, text, code } = offerFor(artifacts, platform)
@@ -200,7 +201,7 @@ function refuseIncomplete(packs: Proposal['packs']): void {
   }
 }
 
-/** `1.2.0-rc.1` on stable is a slip that thousands of nodes would follow. */
+/** Guards against shipping a version such as `1.2.0-rc.1` to stable by mistake. */
 function refusePreRelease(channel: string, label: string): void {
   if (channel !== 'stable' || !/^\d+\.\d+\.\d+-/.test(label)) return
   throw new OtaError('USAGE', `"${label}" is a pre-release, channel stable takes none`, {
@@ -208,9 +209,9 @@ function refusePreRelease(channel: string, label: string): void {
   })
 }
 
-/** The held release that `text` was resolved to, for `supersedes`, `fixes` and floors. */
-export function heldRelease(believed: Believed, id: Bytes): KnownRelease {
-  const any = believed.held.get(toHex(id))?.any
+/** Returns a stored release. Throws `USAGE` if it is unknown. */
+export function heldRelease(trustState: Believed, id: Bytes): KnownRelease {
+  const any = trustState.held.get(toHex(id))?.any
   if (any?.tag === 'release') return any.known
   throw new OtaError('USAGE', `no release "${toShortName(id)}" is known`)
 }

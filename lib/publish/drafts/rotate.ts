@@ -1,3 +1,4 @@
+/** Drafts the next trust from changes to members, thresholds and feeds. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { ROLE, type Member, type Role, type RoleName } from '../../records/authority/roles.ts'
@@ -9,7 +10,6 @@ import { currentTrust } from './control.ts'
 import { builderOf, checkThresholds, drawerOf, memberOf } from './found.ts'
 import { draftOf, type Draft } from '../papers/request.ts'
 
-/** Somebody who comes into a role. */
 export interface Newcomer {
   readonly role: RoleName
   readonly card: Card
@@ -21,14 +21,14 @@ export interface Rotation {
   readonly add: readonly Newcomer[]
   readonly drop: readonly { readonly role: RoleName; readonly label: string }[]
   readonly need: readonly { readonly role: RoleName; readonly threshold: number }[]
-  /** New set of feeds; null keeps those there are. */
+  /** Null keeps the current feeds. */
   readonly feeds: readonly Bytes[] | null
-  /** The version to take; null: the next one that nobody here has seen or signed. */
+  /** Trust version; null selects the next one not seen or signed locally. */
   readonly number: number | null
-  /** The highest version that a key here has signed. */
+  /** Highest locally signed version. */
   readonly signed: number
   readonly raiseEpoch: boolean
-  /** The lowest version of gossip that nodes must speak from now on; null keeps it. */
+  /** Minimum gossip protocol version; null keeps the current one. */
   readonly protocol?: number | null
   readonly expiresMs: number
   readonly allowSplit: boolean
@@ -36,34 +36,33 @@ export interface Rotation {
 }
 
 /**
- * The next trust, as a draft that the root keys of both must sign. `USAGE` for a label that the
- * role lacks, `SPLIT_QUORUM` as `init` (S95). A corrected draft takes the version above (S98), so
- * the version is one more than any this home has seen or signed.
+ * Drafts a trust for the old and new root keys to sign. Versions are not reused (S98). Throws
+ * `USAGE` for an unknown label and `SPLIT_QUORUM` like `init` (S95).
  */
-export function proposeTrust(believed: Believed, rotation: Rotation): Draft {
-  const before = currentTrust(believed).body
+export function proposeTrust(trustState: Believed, rotation: Rotation): Draft {
+  const before = currentTrust(trustState).body
   const roles = before.roles
-    .map((role) => changed(role, rotation))
+    .map((role) => applyRotation(role, rotation))
     .filter(({ members }) => members.length > 0)
   for (const { role } of rotation.add) {
-    if (!roles.some((one) => one.role === ROLE[role])) roles.push(newRole(role, rotation))
+    if (!roles.some((entry) => entry.role === ROLE[role])) roles.push(newRole(role, rotation))
   }
   const trust: Trust = {
     ...before,
-    version: versionFor(believed, rotation),
+    version: versionFor(trustState, rotation),
     epoch: before.epoch + (rotation.raiseEpoch ? 1 : 0),
     issuedMs: rotation.nowMs,
     expiresMs: rotation.nowMs + rotation.expiresMs,
     roles,
     feeds: rotation.feeds ?? before.feeds,
-    ...spoken(before, rotation.protocol ?? null)
+    ...protocolRange(before, rotation.protocol ?? null)
   }
   checkThresholds(trust, rotation.allowSplit, (role) => `--need ${role}=`)
-  return draftOf(believed.network, { tag: 'trust', trust })
+  return draftOf(trustState.network, { tag: 'trust', trust })
 }
 
-/** The range as this program speaks it, from `low` on. Who drafts it must not lock himself out. */
-function spoken(before: Trust, low: number | null): Pick<Trust, 'protoLow' | 'protoHigh'> {
+/** Rejects a minimum this program does not support, which would lock the publisher out. */
+function protocolRange(before: Trust, low: number | null): Pick<Trust, 'protoLow' | 'protoHigh'> {
   const { high } = wireVersions
   if (low !== null && low > high) {
     throw new OtaError('USAGE', `--protocol ${low}: this program speaks gossip up to ${high}`, {
@@ -73,16 +72,16 @@ function spoken(before: Trust, low: number | null): Pick<Trust, 'protoLow' | 'pr
   return { protoLow: low ?? before.protoLow, protoHigh: Math.max(before.protoHigh, high) }
 }
 
-function versionFor(believed: Believed, { number, signed }: Rotation): number {
-  const next = Math.max(highestVersion(believed), signed) + 1
-  const least = (believed.trust?.body.version ?? 0) + 1
+function versionFor(trustState: Believed, { number, signed }: Rotation): number {
+  const next = Math.max(highestVersion(trustState), signed) + 1
+  const least = (trustState.trust?.body.version ?? 0) + 1
   if (number === null || number >= least) return number ?? next
   throw new OtaError('USAGE', `--number ${number}: trust ${least - 1} is in force already`, {
     hint: `take ${next}, or leave --number away`
   })
 }
 
-/** Every role that `label` has gets `card` in its place; role by role, for `trust rotate`. */
+/** Replaces `label` with `card` in every role. */
 export function replaceSigner(
   trust: Trust,
   label: string,
@@ -93,28 +92,28 @@ export function replaceSigner(
   return { add, drop }
 }
 
-/** Every role that `label` has; `USAGE` when it has none. */
+/** Lists the roles of `label`. Throws `USAGE` if it has none. */
 export function dropEverywhere(
   trust: Trust,
   label: string
 ): readonly { role: RoleName; label: string; organisation: string | null }[] {
   const parts = trust.roles.flatMap(({ role, members }) => {
     const name = nameOfRole(role)
-    const member = members.find((one) => one.label === label)
+    const member = members.find((entry) => entry.label === label)
     if (name === null || member === undefined) return []
     return [{ role: name, label, organisation: member.organisation }]
   })
   if (parts.length > 0) return parts
-  const labels = new Set(trust.roles.flatMap(({ members }) => members.map((one) => one.label)))
+  const labels = new Set(trust.roles.flatMap(({ members }) => members.map((entry) => entry.label)))
   throw new OtaError('USAGE', `trust ${trust.version} lists no "${label}"`, {
     hint: `it lists ${[...labels].toSorted().join(', ')}`
   })
 }
 
-function changed(role: Role, { add, drop, need }: Rotation): Role {
+function applyRotation(role: Role, { add, drop, need }: Rotation): Role {
   const name = nameOfRole(role.role)
   if (name === null) return role
-  const leaving = drop.filter((one) => one.role === name).map(({ label }) => label)
+  const leaving = drop.filter((entry) => entry.role === name).map(({ label }) => label)
   for (const label of leaving) {
     if (role.members.some((member) => member.label === label)) continue
     throw new OtaError('USAGE', `role ${name} has no "${label}"`, {
@@ -122,14 +121,14 @@ function changed(role: Role, { add, drop, need }: Rotation): Role {
     })
   }
   const staying = role.members.filter(({ label }) => !leaving.includes(label))
-  const coming = add.filter((one) => one.role === name).map(asMember)
-  const threshold = need.find((one) => one.role === name)?.threshold ?? role.threshold
+  const coming = add.filter((entry) => entry.role === name).map(asMember)
+  const threshold = need.find((entry) => entry.role === name)?.threshold ?? role.threshold
   return { role: role.role, threshold, members: [...staying, ...coming] }
 }
 
 function newRole(name: RoleName, { add, need }: Rotation): Role {
-  const members = add.filter((one) => one.role === name).map(asMember)
-  const threshold = need.find((one) => one.role === name)?.threshold ?? 1
+  const members = add.filter((entry) => entry.role === name).map(asMember)
+  const threshold = need.find((entry) => entry.role === name)?.threshold ?? 1
   return { role: ROLE[name], threshold, members }
 }
 
@@ -154,17 +153,17 @@ function highestVersion({ trusts, held, trust }: Believed): number {
   return Math.max(trust?.body.version ?? 0, ...versions)
 }
 
-/** Whether a draft of a trust lists the same key set as before; for the sentence of `propose`. */
+/** Lists added and dropped role members. */
 export function movedKeys(before: Trust, next: Trust): { added: string[]; dropped: string[] } {
-  const [old, now] = [partsOf(before), partsOf(next)]
+  const [old, now] = [roleAssignments(before), roleAssignments(next)]
   return {
     added: [...now].filter(([part]) => !old.has(part)).map(([, text]) => text),
     dropped: [...old].filter(([part]) => !now.has(part)).map(([, text]) => text)
   }
 }
 
-/** Every key in every role, and how to say it. */
-function partsOf(trust: Trust): Map<string, string> {
+/** Maps each role and key pair to `role=label`. */
+function roleAssignments(trust: Trust): Map<string, string> {
   const parts = trust.roles.flatMap(({ role, members }) =>
     members.map(({ key, label }) => {
       const name = nameOfRole(role) ?? String(role)

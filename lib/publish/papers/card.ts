@@ -1,3 +1,4 @@
+/** Cards: self-signed files with a signer's public keys. */
 import type { Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { cardCanonical, decodeCard, encodeCard, type Card } from '../../records/people.ts'
@@ -7,7 +8,6 @@ import type { KeyInfo } from './key-codec.ts'
 import { readLineFile } from './line.ts'
 import { refuseOtherFile } from './request.ts'
 
-/** The public card of a key, signed by it. */
 export async function cardOf(
   info: Omit<KeyInfo, 'isElsewhere'>,
   sign: (message: Bytes) => Promise<Bytes>
@@ -18,9 +18,9 @@ export async function cardOf(
   return encodeCard(fields, () => signature)
 }
 
-/** A card from a file, its signature checked; `WRONG_TYPE` for another file of ours. */
-export async function readCard(desk: Desk, path: string): Promise<Card> {
-  const bytes = await readLineFile(desk.disk, path)
+/** Reads and verifies a card. Throws `WRONG_TYPE` for another kind of Upswell file. */
+export async function readCard(publisher: Desk, path: string): Promise<Card> {
+  const bytes = await readLineFile(publisher.disk, path)
   refuseOtherFile(bytes, 'card', path)
   const card = decodeCard(bytes)
   if (!isKey(card.key)) throw new OtaError('BAD_KEY', `${path} holds no key`)

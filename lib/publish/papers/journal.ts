@@ -1,17 +1,17 @@
+/** A per-key journal that prevents signing two statements with the same number. */
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Body } from '../../records/authority/statement.ts'
 import { toName, toShortName } from '../../trust/names.ts'
 import type { Desk } from '../desk.ts'
 
-/** What a signer may sign once only, as one text: a place in the order, or a trust version. */
+/** A number that a key may sign only once, such as a release sequence or trust version. */
 export interface Place {
   readonly slot: string
-  /** For people. */
+  /** Display text. */
   readonly text: string
 }
 
-/** Kinds of numbers that a statement takes for good. */
 export type Numbered =
   | { readonly tag: 'release'; readonly channel: string; readonly epoch: number }
   | { readonly tag: 'draw' }
@@ -20,9 +20,9 @@ export type Numbered =
   | { readonly tag: 'era'; readonly name: string }
 
 /**
- * The places a statement takes. T1 takes none: another draft of it is another network. Of controls
- * only a resume takes one, its number; pause, abort and widen stand under the number in force, and
- * one signer may well pause and then abort.
+ * Lists the slots a statement uses. The first trust uses none, since another draft is another
+ * network. Among controls only resume uses one: a signer may pause and then abort under the same
+ * number.
  */
 export function placesOf(network: Bytes, body: Body): readonly Place[] {
   const place = (kind: Numbered, number: number, text: string): Place => {
@@ -52,39 +52,38 @@ export function placesOf(network: Bytes, body: Body): readonly Place[] {
 }
 
 /**
- * Writes down what is about to be signed, before it is. Throws `EQUIVOCATION` when this key signed
- * another statement with the same number (S98); the same statement again is fine. A line that
- * another process wrote meanwhile counts: who stands first in the file has the number.
+ * Records a statement before it is signed. Throws `EQUIVOCATION` if the key signed a different
+ * statement with the same number (S98). With concurrent writers, the first line in the file wins.
  */
 export async function journalSignature(
-  desk: Desk,
+  publisher: Desk,
   label: string,
   { id, places }: { readonly id: Bytes; readonly places: readonly Place[] }
 ): Promise<void> {
   const name = toName(id)
-  const before = await readJournal(desk, label)
-  refuseTaken(before, label, { name, places })
+  const before = await readJournal(publisher, label)
+  checkSlotsFree(before, label, { name, places })
   const fresh = places.filter(({ slot }) => !before.has(slot))
   if (fresh.length === 0) return
   const lines = fresh.map(({ slot }) => `${name} ${slot}\n`).join('')
-  await desk.disk.append(pathOf(desk, label), fromText(lines))
-  refuseTaken(await readJournal(desk, label), label, { name, places })
+  await publisher.disk.append(pathOf(publisher, label), fromText(lines))
+  checkSlotsFree(await readJournal(publisher, label), label, { name, places })
 }
 
 /**
- * The highest number of that kind that any key here has signed; null for none. Whoever drafts goes
- * above it: this person could not sign the same number again.
+ * Returns the highest number of this kind signed by any local key, or null. New drafts must exceed
+ * it.
  */
 export async function highestSigned(
-  desk: Desk,
+  publisher: Desk,
   network: Bytes,
   kind: Numbered
 ): Promise<number | null> {
   const prefix = `${slotOf(network, kind)} `
   let highest: number | null = null
-  for (const file of await desk.disk.list(desk.places.keys)) {
+  for (const file of await publisher.disk.list(publisher.places.keys)) {
     if (!file.endsWith('.journal')) continue
-    const signed = await readJournal(desk, file.slice(0, -'.journal'.length))
+    const signed = await readJournal(publisher, file.slice(0, -'.journal'.length))
     for (const slot of signed.keys()) {
       const number = slot.startsWith(prefix) ? Number(slot.slice(prefix.length)) : NaN
       if (Number.isSafeInteger(number)) highest = Math.max(highest ?? 0, number)
@@ -100,7 +99,7 @@ function slotOf(network: Bytes, kind: Numbered): string {
   return kind.tag === 'resume' ? `${head} ${toName(kind.release)}` : head
 }
 
-function refuseTaken(
+function checkSlotsFree(
   signed: ReadonlyMap<string, string>,
   label: string,
   { name, places }: { readonly name: string; readonly places: readonly Place[] }
@@ -116,17 +115,17 @@ function refuseTaken(
 }
 
 /**
- * Slot → the id that took it first. A torn last line (power cut while appending) was never followed
- * by a signature.
+ * Maps each slot to the first id that used it. A partial last line is safe to drop, because signing
+ * follows the write.
  */
-async function readJournal(desk: Desk, label: string): Promise<ReadonlyMap<string, string>> {
-  const path = pathOf(desk, label)
+async function readJournal(publisher: Desk, label: string): Promise<ReadonlyMap<string, string>> {
+  const path = pathOf(publisher, label)
   const signed = new Map<string, string>()
-  const bytes = await desk.disk.read(path)
+  const bytes = await publisher.disk.read(path)
   if (bytes === null) return signed
   const text = toText(bytes)
   const whole = text.slice(0, text.lastIndexOf('\n') + 1)
-  if (whole.length < text.length) await desk.disk.truncate(path, fromText(whole).byteLength)
+  if (whole.length < text.length) await publisher.disk.truncate(path, fromText(whole).byteLength)
   for (const line of whole.split('\n').slice(0, -1)) {
     const space = line.indexOf(' ')
     if (space < 1) throw new OtaError('JOURNAL_DAMAGED', `${path} has a line that is none of ours`)
@@ -136,6 +135,6 @@ async function readJournal(desk: Desk, label: string): Promise<ReadonlyMap<strin
   return signed
 }
 
-function pathOf(desk: Desk, label: string): string {
-  return `${desk.places.keys}/${label}.journal`
+function pathOf(publisher: Desk, label: string): string {
+  return `${publisher.places.keys}/${label}.journal`
 }

@@ -1,3 +1,4 @@
+/** The binary format of key files. */
 import { copy, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { Reader } from '../../records/codec/reader.ts'
@@ -9,11 +10,11 @@ import { boxCostMax, boxNonceBytes, boxSaltBytes, type BoxOptions } from '../../
 export interface KeyInfo {
   readonly label: string
   readonly key: Bytes
-  /** Key of the hypercore this person writes; a hash, not a point. */
+  /** Key of the signer's hypercore; a hash, not a curve point. */
   readonly feed: Bytes
   /** Anchor of this key's one-time values, should it be listed as a drawer. */
   readonly drawRoot: Bytes
-  /** The file has no signing seed: an agent or another program signs with this key. */
+  /** True if an agent or external program holds the signing key. */
   readonly isElsewhere: boolean
 }
 
@@ -26,11 +27,11 @@ export interface KeyFile extends KeyInfo {
 
 const HEAD = 'upswell/key/1'
 const BOX_BYTES_MAX = 256
-/** A draw secret alone, and the tag of its box: no seed is in it. */
+/** Size of a box with only the draw secret and authentication tag. */
 const DRAW_BOX_BYTES = 32 + 16
 const LABEL = /^[a-z0-9][a-z0-9.-]{0,31}$/
 
-/** Throws `USAGE` for what is no label of a key. */
+/** Throws `USAGE` for an invalid key label. */
 export function checkLabel(label: string): void {
   if (LABEL.test(label)) return
   throw new OtaError('USAGE', `"${label}" is no label`, {
@@ -38,7 +39,7 @@ export function checkLabel(label: string): void {
   })
 }
 
-/** The part of a key file that anyone may read; its box is bound to it. */
+/** Encodes the public header, which the encrypted box authenticates. */
 export function encodePublic(
   info: Omit<KeyInfo, 'isElsewhere'>,
   { salt, nonce, cost }: BoxOptions
@@ -53,9 +54,9 @@ export function encodePublic(
   return writer.finish()
 }
 
-/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, `BAD_KEY` or `USAGE` for what no key file of ours is. */
-export function decodeKeyFile(bytes: Bytes, what: string): KeyFile {
-  const reader = new Reader(bytes, what)
+/** Throws `NOT_CANONICAL`, `OVER_LIMIT`, `BAD_KEY` or `USAGE` for an invalid file. */
+export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
+  const reader = new Reader(bytes, fileName)
   reader.tag(HEAD)
   const label = String.fromCharCode(...reader.raw(Math.min(33, reader.uint())))
   checkLabel(label)
@@ -65,7 +66,7 @@ export function decodeKeyFile(bytes: Bytes, what: string): KeyFile {
   const salt = reader.raw(boxSaltBytes)
   const nonce = reader.raw(boxNonceBytes)
   const cost = { ops: reader.uint(), memory: reader.uint() }
-  // a foreign file must not make this machine stretch for hours
+  // Limit the key derivation cost that an untrusted file can demand.
   if (cost.ops > boxCostMax.ops || cost.memory > boxCostMax.memory) {
     reader.fail('OVER_LIMIT', 'asks for more work than we give')
   }

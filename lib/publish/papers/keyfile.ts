@@ -1,3 +1,4 @@
+/** Creates, unlocks, imports and exports encrypted signing keys. */
 import { alloc, concat, copy, equal, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { buildAnchor } from '../../trust/draw.ts'
@@ -17,25 +18,25 @@ import { fromLine, readLineFile, toLine } from './line.ts'
 
 export type { KeyInfo } from './key-codec.ts'
 
-/** A key that can sign now, wherever it lies. */
+/** A local or external key that is ready to sign. */
 export interface SigningKey extends KeyInfo {
   /** A raw signature over exactly these bytes. */
   readonly sign: (message: Bytes) => Promise<Bytes>
-  /** 32 secret bytes behind the anchor; null while the key file was not opened. */
+  /** The 32-byte secret of the draw anchor; null if the file was not decrypted. */
   readonly drawSecret: Bytes | null
 }
 
-/** A key whose seed lies in its file, unlocked. Whoever has it calls `wipeKey` in a `finally`. */
+/** A decrypted local key. Call `wipeKey` in a `finally`. */
 export interface UnlockedKey extends SigningKey {
   readonly pair: KeyPair
   readonly drawSecret: Bytes
 }
 
-/** Gives a raw signature over a message with a key that lies elsewhere. */
+/** Returns a raw signature made by an externally held key. */
 export type Elsewhere = (message: Bytes) => Promise<Bytes>
 
-/** Whoever signs with a key that is being made; the seed is here only if the key is. */
-interface Holder {
+/** `seed` is null for an external key. */
+interface KeySource {
   readonly key: Bytes
   readonly sign: Elsewhere
   readonly seed: Bytes | null
@@ -44,38 +45,37 @@ interface Holder {
 export interface NewKey {
   readonly label: string
   readonly passphrase: Bytes
-  /** Bytes that each try of a pass phrase costs, from 64 MiB to 1 GiB; null: 256 MiB. */
+  /** Key derivation memory in bytes, 64 MiB to 1 GiB; null means 256 MiB. */
   readonly memory: number | null
   /** The hypercore key of a feed's public key. */
   readonly feedKeyOf: (publicKey: Bytes) => Bytes
-  /** A key that an agent or another program holds; null makes one here. */
+  /** An external key to use; null generates one. */
   readonly elsewhere: { readonly key: Bytes; readonly sign: Elsewhere } | null
 }
 
 /**
- * Makes a signing key and a feed key, writes the encrypted key file (0600) and the feed seed, and
- * returns the card to pass on. Of a key that lies elsewhere the file has the draw secret alone, and
- * nothing is written before it has signed its card. Refuses a label that is taken (`USAGE`), also a
- * half-made one.
+ * Writes an encrypted key file (0600) and a feed seed, and returns the card. For an external key
+ * the file holds only the draw secret, and is written after the card is signed. Throws `USAGE` if
+ * either file exists.
  */
 export async function createKey(
-  desk: Desk,
+  publisher: Desk,
   { label, passphrase, memory, feedKeyOf, elsewhere }: NewKey
 ): Promise<{ info: KeyInfo; card: Bytes }> {
   checkLabel(label)
-  await refuseTaken(desk, label)
+  await checkLabelFree(publisher, label)
   const secrets: Bytes[] = []
   const random = (): Bytes => {
     const bytes = alloc(32)
     secrets.push(bytes)
-    return desk.dice.fill(bytes)
+    return publisher.dice.fill(bytes)
   }
   const pairOf = (seed: Bytes): KeyPair => {
     const made = keyPairFromSeed(seed)
     secrets.push(made.secret)
     return made
   }
-  const ownKey = (): Holder => {
+  const ownKey = (): KeySource => {
     const seed = random()
     const pair = pairOf(seed)
     return { key: pair.key, seed, sign: async (message) => sign(message, pair) }
@@ -94,38 +94,37 @@ export async function createKey(
     const card = await cardOf(info, verified(info, signing))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
-    const file = await seal(desk, info, { secret, passphrase, memory: memory ?? boxCost.memory })
-    await desk.disk.makeFolder(desk.places.keys, 0o700)
-    await desk.disk.makeFolder(desk.places.feeds, 0o700)
+    const file = await seal(publisher, info, { secret, passphrase, memory: memory ?? boxCost.memory })
+    await publisher.disk.makeFolder(publisher.places.keys, 0o700)
+    await publisher.disk.makeFolder(publisher.places.feeds, 0o700)
     const line = toLine(feedSeed)
     secrets.push(line)
-    await desk.disk.create(feedPath(desk, label), line, 0o600)
-    await desk.disk.create(keyPath(desk, label), toLine(file), 0o600)
+    await publisher.disk.create(feedPath(publisher, label), line, 0o600)
+    await publisher.disk.create(keyPath(publisher, label), toLine(file), 0o600)
     return { info, card }
   } finally {
     for (const bytes of secrets) wipe(bytes)
   }
 }
 
-/** The keys of this person, by label. */
-export async function listKeys(desk: Desk): Promise<readonly KeyInfo[]> {
-  const names = await desk.disk.list(desk.places.keys)
+export async function listKeys(publisher: Desk): Promise<readonly KeyInfo[]> {
+  const names = await publisher.disk.list(publisher.places.keys)
   const labels = names.filter((name) => name.endsWith('.key')).map((name) => name.slice(0, -4))
   const found: KeyInfo[] = []
-  for (const label of labels) found.push(await readKeyFile(desk, label))
+  for (const label of labels) found.push(await readKeyFile(publisher, label))
   return found.map(publicHalf)
 }
 
 /**
- * The key of that label, unlocked. `USAGE` when there is none or its file has no seed,
- * `NO_PERMISSION` for a wrong pass phrase or a file that was changed.
+ * Throws `USAGE` if the key is missing or external, and `NO_PERMISSION` for a wrong passphrase or
+ * modified file.
  */
 export async function unlockKey(
-  desk: Desk,
+  publisher: Desk,
   label: string,
   passphrase: Bytes
 ): Promise<UnlockedKey> {
-  const file = await readKeyFile(desk, label)
+  const file = await readKeyFile(publisher, label)
   if (file.isElsewhere) {
     throw new OtaError('USAGE', `key "${label}" lies elsewhere: its file has no seed`, {
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
@@ -146,20 +145,19 @@ export async function unlockKey(
 }
 
 /**
- * The key of that label with which another program signs. Its file is opened only where
- * `passphrase` is given: a drawer needs it for her value. What comes back is verified:
- * `BAD_SIGNATURE` where it is no signature of this key over these bytes. Errors as `unlockKey`.
+ * Opens a key that signs through another program. `passphrase` is needed only for the draw secret.
+ * Signatures are verified (`BAD_SIGNATURE`). Otherwise throws like `unlockKey`.
  */
 export async function keyElsewhere(
-  desk: Desk,
+  publisher: Desk,
   label: string,
-  how: { readonly sign: Elsewhere; readonly passphrase: Bytes | null }
+  options: { readonly sign: Elsewhere; readonly passphrase: Bytes | null }
 ): Promise<SigningKey> {
-  const file = await readKeyFile(desk, label)
+  const file = await readKeyFile(publisher, label)
   const info = publicHalf(file)
-  const signing = verified(info, how.sign)
-  if (how.passphrase === null) return { ...info, drawSecret: null, sign: signing }
-  const secret = await openBox(file, how.passphrase)
+  const signing = verified(info, options.sign)
+  if (options.passphrase === null) return { ...info, drawSecret: null, sign: signing }
+  const secret = await openBox(file, options.passphrase)
   try {
     return { ...info, drawSecret: copy(secret.subarray(-32)), sign: signing }
   } finally {
@@ -173,13 +171,13 @@ export function wipeKey(key: Pick<SigningKey, 'drawSecret'> & { readonly pair?: 
   if (key.drawSecret !== null) wipe(key.drawSecret)
 }
 
-/** The feed pairs this person can append with; the caller wipes them. */
-export async function feedPairs(desk: Desk): Promise<readonly KeyPair[]> {
+/** Loads the key pairs of local feeds. The caller must wipe them. */
+export async function feedPairs(publisher: Desk): Promise<readonly KeyPair[]> {
   const pairs: KeyPair[] = []
   try {
-    for (const name of await desk.disk.list(desk.places.feeds)) {
+    for (const name of await publisher.disk.list(publisher.places.feeds)) {
       if (!name.endsWith('.feed')) continue
-      const seed = await readLineFile(desk.disk, `${desk.places.feeds}/${name}`)
+      const seed = await readLineFile(publisher.disk, `${publisher.places.feeds}/${name}`)
       pairs.push(keyPairFromSeed(seed))
       wipe(seed)
     }
@@ -190,17 +188,17 @@ export async function feedPairs(desk: Desk): Promise<readonly KeyPair[]> {
   }
 }
 
-/** The encrypted key file as a line of text, to carry to another machine. */
-export async function exportKey(desk: Desk, label: string): Promise<Bytes> {
-  return (await readKeyFile(desk, label)).bytes
+/** Returns the encrypted key file. */
+export async function exportKey(publisher: Desk, label: string): Promise<Bytes> {
+  return (await readKeyFile(publisher, label)).bytes
 }
 
-/** Takes a key file that `exportKey` wrote; still encrypted, its feed stays where it was. */
-export async function importKey(desk: Desk, line: Bytes, what: string): Promise<KeyInfo> {
-  const file = decodeKeyFile(fromLine(line, what), what)
-  await refuseTaken(desk, file.label)
-  await desk.disk.makeFolder(desk.places.keys, 0o700)
-  await desk.disk.create(keyPath(desk, file.label), toLine(file.bytes), 0o600)
+/** Imports a file from `exportKey`. The feed seed is not transferred. */
+export async function importKey(publisher: Desk, line: Bytes, fileName: string): Promise<KeyInfo> {
+  const file = decodeKeyFile(fromLine(line, fileName), fileName)
+  await checkLabelFree(publisher, file.label)
+  await publisher.disk.makeFolder(publisher.places.keys, 0o700)
+  await publisher.disk.create(keyPath(publisher, file.label), toLine(file.bytes), 0o600)
   return publicHalf(file)
 }
 
@@ -208,7 +206,7 @@ function publicHalf({ label, key, feed, drawRoot, isElsewhere }: KeyInfo): KeyIn
   return { label, key, feed, drawRoot, isElsewhere }
 }
 
-/** What another program signs is believed when it verifies. */
+/** Wraps a signer to verify each signature it returns. */
 function verified({ label, key }: KeyInfo, signing: Elsewhere): Elsewhere {
   return async (message) => {
     const signature = await signing(message)
@@ -219,21 +217,21 @@ function verified({ label, key }: KeyInfo, signing: Elsewhere): Elsewhere {
   }
 }
 
-async function refuseTaken(desk: Desk, label: string): Promise<void> {
-  for (const path of [keyPath(desk, label), feedPath(desk, label)]) {
-    if ((await desk.disk.stat(path)) !== null) {
+async function checkLabelFree(publisher: Desk, label: string): Promise<void> {
+  for (const path of [keyPath(publisher, label), feedPath(publisher, label)]) {
+    if ((await publisher.disk.stat(path)) !== null) {
       throw new OtaError('USAGE', `there is a key "${label}" already: ${path}`)
     }
   }
 }
 
 async function seal(
-  desk: Desk,
+  publisher: Desk,
   info: KeyInfo,
   how: { secret: Bytes; passphrase: Bytes; memory: number }
 ): Promise<Bytes> {
-  const salt = desk.dice.fill(alloc(boxSaltBytes))
-  const nonce = desk.dice.fill(alloc(boxNonceBytes))
+  const salt = publisher.dice.fill(alloc(boxSaltBytes))
+  const nonce = publisher.dice.fill(alloc(boxNonceBytes))
   const options = { salt, nonce, cost: { ...boxCost, memory: how.memory }, beside: alloc(0) }
   const beside = encodePublic(info, options)
   const box = await sealSecret(how.secret, how.passphrase, { ...options, beside })
@@ -246,10 +244,10 @@ async function openBox(file: KeyFile, passphrase: Bytes): Promise<Bytes> {
   throw new OtaError('NO_PERMISSION', `wrong pass phrase for key "${file.label}"`)
 }
 
-async function readKeyFile(desk: Desk, label: string): Promise<KeyFile> {
+async function readKeyFile(publisher: Desk, label: string): Promise<KeyFile> {
   checkLabel(label)
-  const path = keyPath(desk, label)
-  const line = await desk.disk.read(path)
+  const path = keyPath(publisher, label)
+  const line = await publisher.disk.read(path)
   if (line === null) {
     throw new OtaError('USAGE', `there is no key "${label}"`, {
       hint: 'see: ota-publish keys list'
@@ -258,10 +256,10 @@ async function readKeyFile(desk: Desk, label: string): Promise<KeyFile> {
   return decodeKeyFile(fromLine(line, path), path)
 }
 
-function keyPath(desk: Desk, label: string): string {
-  return `${desk.places.keys}/${label}.key`
+function keyPath(publisher: Desk, label: string): string {
+  return `${publisher.places.keys}/${label}.key`
 }
 
-function feedPath(desk: Desk, label: string): string {
-  return `${desk.places.feeds}/${label}.feed`
+function feedPath(publisher: Desk, label: string): string {
+  return `${publisher.places.feeds}/${label}.feed`
 }

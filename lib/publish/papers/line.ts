@@ -1,24 +1,24 @@
+/** Encodes files that signers exchange as one line of z-base-32. */
 import { fromText, toText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import type { Disk } from '../../base/ports.ts'
 import { fromLongName, toName } from '../../trust/names.ts'
 
-/** A request with a trust of 60 KiB, as text, and room for a line end. */
+/** Fits an encoded request with a 60 KiB trust. */
 const LINE_BYTES_MAX = 128 * 1024
 
-/** Bytes as the one line people pass to each other. */
 export function toLine(bytes: Bytes): Bytes {
   return fromText(`${toName(bytes)}\n`)
 }
 
-/** The bytes of one line of z32; throws `NOT_CANONICAL` that names `what`. */
-export function fromLine(line: Bytes, what: string): Bytes {
+/** Throws `NOT_CANONICAL` for invalid text. */
+export function fromLine(line: Bytes, fileName: string): Bytes {
   if (line.byteLength > LINE_BYTES_MAX) {
-    throw new OtaError('OVER_LIMIT', `${what} is larger than ${LINE_BYTES_MAX} bytes`)
+    throw new OtaError('OVER_LIMIT', `${fileName} is larger than ${LINE_BYTES_MAX} bytes`)
   }
   const bytes = fromLongName(toText(line))
   if (bytes !== null) return bytes
-  throw new OtaError('NOT_CANONICAL', `${what} is not a line of z-base-32`, {
+  throw new OtaError('NOT_CANONICAL', `${fileName} is not a line of z-base-32`, {
     hint: 'it was cut or changed on its way, or it is another kind of file'
   })
 }

@@ -1,3 +1,4 @@
+/** Drafts, and the request and answer (signature) files exchanged to sign them. */
 import { unreachable } from '../../base/assert.ts'
 import { equal, fromText, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
@@ -20,16 +21,16 @@ import type { Desk } from '../desk.ts'
 import type { ReleaseAnswer } from '../drafts/orphans.ts'
 import { readLineFile } from './line.ts'
 
-/** A statement on its way from drafter to signers: what will be signed, and whose id is known. */
+/** A statement awaiting signatures. */
 export interface Draft {
   readonly statement: Statement
   readonly body: KnownBody
   readonly id: Bytes
-  /** The network it is for; of T1 its own id. */
+  /** Network id; for the first trust, its own id. */
   readonly network: Bytes
 }
 
-/** The draft of a body; `network` is null for T1. Throws what the encoders throw. */
+/** `network` is null for the first trust. Encoding errors propagate. */
 export function draftOf(network: Bytes | null, body: KnownBody): Draft {
   const { type, bytes } = encodeBody(body)
   const inside = network ?? networkOfFirst
@@ -39,7 +40,7 @@ export function draftOf(network: Bytes | null, body: KnownBody): Draft {
   return { statement, body, id, network: network ?? id }
 }
 
-/** Reads a statement that a person brought. `UNSUPPORTED` for a type this version cannot sign. */
+/** Throws `UNSUPPORTED` for a statement type this version cannot sign. */
 export function draftFrom(statement: Statement): Draft {
   const body: Body = decodeBody(statement)
   const id = statementId(statement.canonical)
@@ -65,44 +66,43 @@ export async function readRequest(disk: Disk, path: string): Promise<Draft> {
   return draftFrom(decodeRequest(bytes))
 }
 
-/** Signatures that people brought, by what they sign. */
 export interface Answers {
-  /** On the draft itself. */
+  /** Signatures on the draft. */
   readonly own: readonly Entry[]
-  /** Beside a trust: on releases that are held here, verified. */
+  /** Verified signatures on known releases, submitted with a trust. */
   readonly releases: readonly ReleaseAnswer[]
 }
 
 /**
- * The answers in these files. Beside a trust, those on held releases are taken too: a signer who
- * comes with it signs what is live first. `BAD_SIGNATURE` for an answer to another statement (S7),
- * and for one to a release that does not verify.
+ * Reads answer files. A trust also accepts answers to known releases, so new signers can sign live
+ * ones. Throws `BAD_SIGNATURE` for an answer to any other statement (S7) or an invalid release
+ * signature.
  */
 export async function readAnswers(
-  desk: Pick<Desk, 'disk'>,
+  publisher: Pick<Desk, 'disk'>,
   paths: readonly string[],
   draft: Draft,
-  held: readonly KnownRelease[]
+  knownReleases: readonly KnownRelease[]
 ): Promise<Answers> {
   const own: Entry[] = []
   const releases: ReleaseAnswer[] = []
   for (const path of paths) {
-    const bytes = await readLineFile(desk.disk, path)
+    const bytes = await readLineFile(publisher.disk, path)
     refuseOtherFile(bytes, 'answer', path)
     const { statement, entry } = decodeAnswer(bytes)
     if (equal(statement, draft.id)) {
       own.push(entry)
       continue
     }
-    const release = held.find(({ id }) => equal(id, statement))
-    if (draft.body.tag !== 'trust' || release === undefined) throw misplaced(path, statement, draft)
-    refuseInvalid(path, release, entry)
+    const release = knownReleases.find(({ id }) => equal(id, statement))
+    if (draft.body.tag !== 'trust' || release === undefined) throw wrongStatementError(path, statement, draft)
+    verifyReleaseAnswer(path, release, entry)
     releases.push({ release, entry })
   }
   return { own, releases }
 }
 
-function misplaced(path: string, signed: Bytes, draft: Draft): OtaError {
+function wrongStatementError(path: string, signed: Bytes, draft: Draft): OtaError {
   const text = `${path} signs ${toShortName(signed)}, not ${toShortName(draft.id)}`
   const isTrust = draft.body.tag === 'trust'
   return new OtaError('BAD_SIGNATURE', text, {
@@ -112,7 +112,7 @@ function misplaced(path: string, signed: Bytes, draft: Draft): OtaError {
   })
 }
 
-function refuseInvalid(path: string, { id, statement }: KnownRelease, entry: Entry): void {
+function verifyReleaseAnswer(path: string, { id, statement }: KnownRelease, entry: Entry): void {
   const signature = decodeEntry(entry)
   const isValid =
     signature !== null && verify(statement.canonical, signature.signature, signature.key)
@@ -120,7 +120,7 @@ function refuseInvalid(path: string, { id, statement }: KnownRelease, entry: Ent
   throw new OtaError('BAD_SIGNATURE', `${path} does not verify over release ${toShortName(id)}`)
 }
 
-/** Files people exchange begin with what they are, so that a mix-up is named (S7). */
+/** File headers, used to report when the wrong kind of file is given (S7). */
 const KINDS: Readonly<Record<string, string>> = {
   request: 'upswell/request/1',
   answer: 'upswell/answer/1',
@@ -129,7 +129,7 @@ const KINDS: Readonly<Record<string, string>> = {
   key: 'upswell/key/1'
 }
 
-/** Throws `WRONG_TYPE` when `bytes` are one of our files, but not a `want`. */
+/** Throws `WRONG_TYPE` for an Upswell file of a different kind. */
 export function refuseOtherFile(bytes: Bytes, want: string, path: string): void {
   for (const [kind, head] of Object.entries(KINDS)) {
     const tag = fromText(head)
@@ -138,7 +138,7 @@ export function refuseOtherFile(bytes: Bytes, want: string, path: string): void 
   }
 }
 
-/** What a draft is, in two words, for sentences: `trust 1`, `release cque4cxk`. */
+/** Returns a display name such as `trust 1` or `release cque4cxk`. */
 export function nameOf(draft: Draft): string {
   const short = toShortName(draft.id)
   switch (draft.body.tag) {
@@ -156,13 +156,13 @@ export function nameOf(draft: Draft): string {
   }
 }
 
-/** The role whose quorum a draft needs beside trusts, which need root. */
+/** The role whose quorum the draft needs. */
 function roleOf(draft: Draft): 'root' | 'release' | 'enrol' {
   if (draft.body.tag === 'trust') return 'root'
   return draft.body.tag === 'revoke' ? 'enrol' : 'release'
 }
 
-/** Wire number of that role. */
+/** Wire number of the role that must sign the draft. */
 export function roleNumberOf(draft: Draft): number {
   return ROLE[roleOf(draft)]
 }

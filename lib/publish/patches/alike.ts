@@ -1,3 +1,4 @@
+/** Finds the files that make a patch ineffective, using n-gram similarity. */
 import { toHex, type Bytes } from '../../base/bytes.ts'
 import type { Disk } from '../../base/ports.ts'
 import { KIB, MIB } from '../../base/units.ts'
@@ -6,48 +7,47 @@ import type { BaseCost } from '../../artifact/patch/core.ts'
 import type { TreeAt } from '../../artifact/patch/make.ts'
 import type { Lint } from '../lint.ts'
 
-/** From this share of the chunks on, in per cent, a patch is of no use. */
-const USELESS = 80
-/** Updates that cost less are nobody's trouble. */
-const TROUBLE_BYTES = 64 * KIB
+/** A patch at least this percentage of the chunk download is ineffective. */
+const INEFFECTIVE_PERCENT = 80
+/** Smaller updates are not reported. */
+const REPORT_BYTES_MIN = 64 * KIB
 const FILES_NAMED = 3
-/** A file that shares less of its stretches with the old ones is why. */
-const ALIKE_LEAST = 0.5
+/** Files less similar than this are reported. */
+const SIMILARITY_MIN = 0.5
 const GRAM_BYTES = 8
 const WINDOW_BYTES = MIB
-/** More of the old contents says no more. */
+/** Maximum amount of old content to index. */
 const OLD_BYTES_MAX = 64 * MIB
 const SAMPLES = 16_384
 const BITS = 2 ** 27
 
 type FileEntry = Extract<TreeEntry, { tag: 'file' }>
 
-/** Whether the patch from a release saves a node nothing worth having. */
 export function isUseless({ madeBytes, chunkBytes }: BaseCost): boolean {
-  if (chunkBytes < TROUBLE_BYTES) return false
-  return madeBytes === null || 100 * madeBytes >= USELESS * chunkBytes
+  if (chunkBytes < REPORT_BYTES_MIN) return false
+  return madeBytes === null || 100 * madeBytes >= INEFFECTIVE_PERCENT * chunkBytes
 }
 
 /**
- * Why a patch does not pay: the largest changed files that share fewer than half of their
- * stretches of eight bytes with what they replace; else the largest changed file.
+ * Reports the largest changed files that share under half their 8-grams with the old content, or
+ * else the largest changed file.
  */
 export async function notDeltaAble(disk: Disk, from: TreeAt, to: TreeAt): Promise<readonly Lint[]> {
   const changed = replacing(from, to, newFiles(from, to)).toSorted((a, b) => b.size - a.size)
   const grams = await gramsOf(disk, from.folder, newFiles(to, from))
-  const strange: FileEntry[] = []
+  const dissimilar: FileEntry[] = []
   for (const file of changed) {
-    if (strange.length === FILES_NAMED || file.size < TROUBLE_BYTES) break
+    if (dissimilar.length === FILES_NAMED || file.size < REPORT_BYTES_MIN) break
     const share = await grams.shareIn(disk, `${to.folder}/${file.path}`, file.size)
-    if (share < ALIKE_LEAST) strange.push(file)
+    if (share < SIMILARITY_MIN) dissimilar.push(file)
   }
-  const named = strange.length > 0 ? strange : changed.slice(0, 1)
+  const named = dissimilar.length > 0 ? dissimilar : changed.slice(0, 1)
   return named.map(({ path, size }) => ({ code: 'NOT_DELTA_ABLE', path, bytes: size }))
 }
 
 /**
- * Those that take the place of a file: of the same path, or of one beside it that is gone and ends
- * alike, as `app-2.bin` that of `app-1.bin`. What is simply new has nobody to be like.
+ * Keeps files that replace an old one: same path, or same folder and extension as a removed file
+ * (`app-1.bin` to `app-2.bin`).
  */
 function replacing(from: TreeAt, to: TreeAt, files: readonly FileEntry[]): FileEntry[] {
   const now = new Set(filesOf(to).map(({ path }) => path))
@@ -57,7 +57,7 @@ function replacing(from: TreeAt, to: TreeAt, files: readonly FileEntry[]): FileE
   return files.filter(({ path }) => old.has(path) || gone.has(kindOf(path)))
 }
 
-/** Folder and ending of a path. */
+/** Returns `folder/*.ext`. */
 function kindOf(path: string): string {
   const name = path.slice(path.lastIndexOf('/') + 1)
   const dot = name.lastIndexOf('.')
@@ -75,8 +75,8 @@ function filesOf({ manifest }: TreeAt): readonly FileEntry[] {
   return manifest.entries.filter((entry) => entry.tag === 'file')
 }
 
-async function gramsOf(disk: Disk, folder: string, files: readonly FileEntry[]): Promise<Grams> {
-  const grams = new Grams()
+async function gramsOf(disk: Disk, folder: string, files: readonly FileEntry[]): Promise<NgramSet> {
+  const grams = new NgramSet()
   let left = OLD_BYTES_MAX
   for (const { path, size } of files) {
     const end = Math.min(size, left)
@@ -88,8 +88,8 @@ async function gramsOf(disk: Disk, folder: string, files: readonly FileEntry[]):
   return grams
 }
 
-/** Which stretches of eight bytes there are, one bit for each by its hash. */
-class Grams {
+/** A bitset of hashed 8-byte sequences. */
+class NgramSet {
   readonly #bits = new Uint8Array(BITS / 8)
   #set = 0
 
@@ -104,22 +104,22 @@ class Grams {
     }
   }
 
-  /** Share of a file's stretches that were added, sampled; less what chance gives. */
+  /** Estimates the fraction of a file's n-grams in the set, corrected for false positives. */
   async shareIn(disk: Disk, path: string, size: number): Promise<number> {
     const windows = Math.ceil(size / WINDOW_BYTES)
     const each = Math.ceil(SAMPLES / windows)
-    let [hits, looked] = [0, 0]
+    let [hits, sampled] = [0, 0]
     for (let start = 0; start < size; start += WINDOW_BYTES) {
       const bytes = await disk.readAt(path, start, WINDOW_BYTES)
       const step = Math.max(1, Math.floor(bytes.byteLength / each))
       for (let at = 0; at + GRAM_BYTES <= bytes.byteLength; at += step) {
-        looked += 1
+        sampled += 1
         const bit = bitOf(bytes, at)
         if (((this.#bits[bit >>> 3] ?? 0) & (1 << (bit & 7))) !== 0) hits += 1
       }
     }
     const chance = this.#set / BITS
-    return looked === 0 ? 1 : (hits / looked - chance) / (1 - chance)
+    return sampled === 0 ? 1 : (hits / sampled - chance) / (1 - chance)
   }
 }
 

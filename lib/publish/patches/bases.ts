@@ -1,3 +1,4 @@
+/** Selects the earlier releases to make patches from. */
 import { equal, toHex, type Bytes } from '../../base/bytes.ts'
 import { OtaError } from '../../base/errors.ts'
 import { basesMax } from '../../artifact/patch/core.ts'
@@ -7,8 +8,8 @@ import type { KnownRelease } from '../../trust/belief/known.ts'
 import { admittedReleases } from '../../trust/belief/order.ts'
 import { toShortName } from '../../trust/names.ts'
 
-/** Patches from releases before these are rarely wanted and cost as much to make. */
-const BASES_USUAL = 3
+/** Patches from older releases are rarely used but just as costly to make. */
+const BASES_PER_CHANNEL = 3
 
 /** An earlier release and its tree for the platform that is packed. */
 export interface Base {
@@ -19,7 +20,7 @@ export interface Base {
 export interface Earlier {
   readonly believed: Believed
   readonly platform: string
-  /** Of the tree that is packed: nobody needs a patch from it to itself. */
+  /** Digest of the new tree, which is never its own base. */
   readonly treeDigest: Bytes
 }
 
@@ -27,20 +28,20 @@ export interface Earlier {
  * Releases that most nodes run when the next one comes: the last three of each channel that have
  * this platform, newest first, each tree once, at most eight.
  */
-export function lastBases({ believed, platform, treeDigest }: Earlier): readonly Base[] {
-  const channels = [...new Set(believed.releases.map(({ body }) => body.channel))]
+export function lastBases({ believed: trustState, platform, treeDigest }: Earlier): readonly Base[] {
+  const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
   const found = channels.flatMap((channel) =>
-    onPlatform(admittedReleases(believed, channel), platform)
+    onPlatform(admittedReleases(trustState, channel), platform)
       .filter(({ artifact }) => !equal(artifact.treeDigest, treeDigest))
-      .slice(0, BASES_USUAL)
+      .slice(0, BASES_PER_CHANNEL)
   )
   return distinct(newestFirst(found)).slice(0, basesMax)
 }
 
-/** The releases named; `USAGE` for one without this platform, and for more than eight. */
-export function namedBases(earlier: Earlier, ids: readonly Bytes[]): readonly Base[] {
-  const { believed, platform, treeDigest } = earlier
-  const found = ids.map((id) => baseNamed(believed, id, platform))
+/** Resolves explicit bases. Throws `USAGE` if one lacks the platform or there are over eight. */
+export function namedBases(query: Earlier, ids: readonly Bytes[]): readonly Base[] {
+  const { believed: trustState, platform, treeDigest } = query
+  const found = ids.map((id) => baseNamed(trustState, id, platform))
   const same = found.find(({ artifact }) => equal(artifact.treeDigest, treeDigest))
   if (same !== undefined) {
     const name = toShortName(same.release.id)
@@ -51,8 +52,8 @@ export function namedBases(earlier: Earlier, ids: readonly Bytes[]): readonly Ba
   throw new OtaError('USAGE', `--patch-from names ${bases.length} releases, at most ${basesMax}`)
 }
 
-function baseNamed(believed: Believed, id: Bytes, platform: string): Base {
-  const any = believed.held.get(toHex(id))?.any
+function baseNamed(trustState: Believed, id: Bytes, platform: string): Base {
+  const any = trustState.held.get(toHex(id))?.any
   if (any?.tag !== 'release')
     throw new OtaError('USAGE', `no release "${toShortName(id)}" is known`)
   const [base] = onPlatform([any.known], platform)
@@ -67,7 +68,7 @@ function baseNamed(believed: Believed, id: Bytes, platform: string): Base {
 function onPlatform(releases: readonly KnownRelease[], platform: string): readonly Base[] {
   return releases.flatMap((release) => {
     const artifact = release.body.artifacts.find(
-      (one) => one.platform === platform && one.component === ''
+      (candidate) => candidate.platform === platform && candidate.component === ''
     )
     return artifact === undefined ? [] : [{ release, artifact }]
   })
@@ -77,10 +78,10 @@ function newestFirst(bases: readonly Base[]): readonly Base[] {
   return bases.toSorted((a, b) => b.release.body.head.issuedMs - a.release.body.head.issuedMs)
 }
 
-/** Each tree once: releases on two channels often share it. */
+/** Removes duplicate trees, which channels often share. */
 function distinct(bases: readonly Base[]): readonly Base[] {
   return bases.filter(
     ({ artifact }, index) =>
-      bases.findIndex((one) => equal(one.artifact.treeDigest, artifact.treeDigest)) === index
+      bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) === index
   )
 }

@@ -5,30 +5,30 @@ import type { KnownRelease } from '../../trust/belief/known.ts'
 import type { Desk } from '../desk.ts'
 import { knownIndex } from './cache.ts'
 
-/** What a node fetches that runs an earlier release. */
+/** Download size of an update from an earlier tree. */
 export interface Download {
   readonly treeDigest: Bytes
   /** A release with that tree; null where none is known here. */
   readonly release: KnownRelease | null
-  /** Null: no patch is carried, chunks are as cheap. */
+  /** Null if a patch would be no smaller than the chunks. */
   readonly patchBytes: number | null
-  /** What a holder of that tree lacks of the tree core. */
+  /** Size of the chunks missing from the earlier tree. */
   readonly chunkBytes: number
 }
 
 export interface Downloads {
   readonly updates: readonly Download[]
-  /** Null: the whole tree core is as cheap. */
+  /** Null if a solid stream would be no smaller than the tree core. */
   readonly solidBytes: number | null
 }
 
-/** What the patch core of an artifact offers, by the index that `pack` left in this home. */
+/** Reads an artifact's download sizes from the cached patch index. */
 export async function downloadsOf(
-  desk: Desk,
+  publisher: Desk,
   { patch }: Artifact,
-  believed: Believed | null
+  trustState: Believed | null
 ): Promise<Downloads | null> {
-  const items = patch === null ? [] : await knownIndex(desk, patch)
+  const items = patch === null ? [] : await knownIndex(publisher, patch)
   if (items.length === 0) return null
   let solidBytes: number | null = null
   const updates: Download[] = []
@@ -37,7 +37,7 @@ export async function downloadsOf(
     else {
       updates.push({
         treeDigest: item.from,
-        release: releaseWith(believed, item.from),
+        release: releaseWith(trustState, item.from),
         patchBytes: item.kind === 'patch' ? item.place.bytes : null,
         chunkBytes: item.chunkBytes
       })
@@ -46,8 +46,8 @@ export async function downloadsOf(
   return { updates, solidBytes }
 }
 
-function releaseWith(believed: Believed | null, digest: Bytes): KnownRelease | null {
-  const found = believed?.releases.find(({ body }) =>
+function releaseWith(trustState: Believed | null, digest: Bytes): KnownRelease | null {
+  const found = trustState?.releases.find(({ body }) =>
     body.artifacts.some(({ treeDigest }) => equal(treeDigest, digest))
   )
   return found ?? null

@@ -12,9 +12,9 @@ import type { Downloads } from './downloads.ts'
 import { findTrees, type MissingTree } from './trees.ts'
 
 export interface PatchesMade extends Downloads {
-  /** Null: nothing pays, and the release has no patch core. */
+  /** Null if no patch saves anything. */
   readonly core: CoreRef | null
-  /** Files by which the patch from the newest release does not pay. */
+  /** Files that make the patch from the newest release ineffective. */
   readonly lint: readonly Lint[]
 }
 
@@ -23,11 +23,11 @@ export interface PatchWish {
   readonly platform: string
   readonly pack: Pack
   readonly bases: readonly Base[]
-  /** `--patch-memory`; null: what the largest windows need, 2 GB. */
+  /** `--patch-memory`; null allows up to 2 GB. */
   readonly memoryBytes: number | null
-  /** False: only to see what it costs. */
+  /** False measures sizes without caching the result. */
   readonly keep: boolean
-  /** Told, before any work, which earlier trees are not at hand; may throw. */
+  /** Called with unavailable base trees before patching starts; may throw. */
   readonly onMissing: (missing: readonly MissingTree[]) => void
 }
 
@@ -38,44 +38,43 @@ export interface MakeOptions {
 }
 
 /**
- * Patches to a packed folder from earlier releases and from nothing, each proved, in one core whose
- * blocks are kept in this home until `commit`. Works in another process, so that `signal` ends it
- * at once.
+ * Builds and verifies patches and a solid stream, cached as one core until `commit`. Runs in a
+ * child process so that `signal` can stop it immediately.
  */
 export async function makePatchCore(
-  desk: Desk,
-  wish: PatchWish,
+  publisher: Desk,
+  request: PatchWish,
   options: MakeOptions
 ): Promise<PatchesMade> {
-  const { disk, places } = desk
-  const { folder, platform, pack, bases, memoryBytes } = wish
+  const { disk, places } = publisher
+  const { folder, platform, pack, bases, memoryBytes } = request
   const { signal } = options
-  await clearWork(desk)
-  works += 1
-  const work = `${places.home}/work/${process.pid}-${works}`
+  await clearWork(publisher)
+  jobCount += 1
+  const work = `${places.home}/work/${process.pid}-${jobCount}`
   const output = `${work}/patches`
   await disk.makeFolder(work, 0o700)
   await disk.makeFolder(places.packs, 0o700)
   try {
-    const { trees, missing } = await findTrees(desk, bases, { scratch: work, signal })
-    wish.onMissing(missing)
-    const order = {
+    const { trees, missing } = await findTrees(publisher, bases, { scratch: work, signal })
+    request.onMissing(missing)
+    const job = {
       to: { folder, platform, pack: withoutBlocks(pack) },
       bases: trees.map(({ tree }) => tree),
       scratch: `${work}/proof`,
       output,
       memoryBytes
     }
-    const { core, costs, solidBytes } = await makePatches(order, {
+    const { core, costs, solidBytes } = await makePatches(job, {
       signal,
       onStep: (step) => {
         const base = step.what === 'patch' ? trees[step.index]?.base : undefined
         options.onStep(step, base ?? null)
       }
     })
-    if (core !== null && wish.keep) {
-      await disk.rename(output, patchFile(desk, core.key))
-      await rememberPatches(desk, core, platform)
+    if (core !== null && request.keep) {
+      await disk.rename(output, patchFile(publisher, core.key))
+      await rememberPatches(publisher, core, platform)
     }
     const updates = trees.flatMap(({ base: { release } }, index) => {
       const cost = costs[index]
@@ -92,10 +91,10 @@ export async function makePatchCore(
   }
 }
 
-/** Numbers the works of this process. */
-let works = 0
+/** Makes work folder names unique within this process. */
+let jobCount = 0
 
-/** What a process left that was killed at work. */
+/** Removes work folders left by dead processes. */
 async function clearWork({ disk, places }: Desk): Promise<void> {
   for (const name of await disk.list(`${places.home}/work`)) {
     const pid = Number(name.split('-')[0])

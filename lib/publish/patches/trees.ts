@@ -11,10 +11,9 @@ import type { Desk } from '../desk.ts'
 import { knownFolder } from '../pack.ts'
 import type { Base } from './bases.ts'
 
-/** An earlier tree that is not at hand. */
 export interface MissingTree {
   readonly base: Base
-  /** `locked`: another command, such as `seed`, has the store it may lie in. */
+  /** `locked`: another command, such as `seed`, has the store open. */
   readonly why: 'gone' | 'locked'
 }
 
@@ -25,33 +24,33 @@ export interface FoundTrees {
 }
 
 /**
- * Earlier trees as folders that were hashed just now: the one it was packed from if it still holds
- * that tree, else made again in `scratch` from the tree core in the publisher's own store.
+ * Locates and hashes each base tree. Uses the original folder if unchanged, and otherwise extracts
+ * the tree from the store into `scratch`.
  */
 export async function findTrees(
-  desk: Desk,
+  publisher: Desk,
   bases: readonly Base[],
   options: { readonly scratch: string; readonly signal: AbortSignal }
 ): Promise<FoundTrees> {
   const found: { base: Base; tree: TreeAt }[] = []
   const missing: MissingTree[] = []
-  const shelf = new Shelf(desk)
+  const store = new LazyTreeStore(publisher)
   try {
     for (const [index, base] of bases.entries()) {
       options.signal.throwIfAborted()
-      const own = await treeIn(desk.disk, await knownFolder(desk, base.artifact.treeDigest), base)
+      const own = await treeIn(publisher.disk, await knownFolder(publisher, base.artifact.treeDigest), base)
       const into = `${options.scratch}/base-${index}`
-      const tree = own ?? (await shelf.take(base.artifact, into, options.signal))
+      const tree = own ?? (await store.take(base.artifact, into, options.signal))
       if (typeof tree === 'string') missing.push({ base, why: tree })
       else found.push({ base, tree })
     }
   } finally {
-    await shelf.close()
+    await store.close()
   }
   return { trees: found, missing }
 }
 
-/** The folder, if it holds exactly that tree now; a folder that was built in again does not. */
+/** Returns the folder only if it still matches the tree digest. */
 async function treeIn(disk: Disk, folder: string | null, { artifact }: Base) {
   if (folder === null || (await disk.stat(folder)) === null) return null
   try {
@@ -64,14 +63,14 @@ async function treeIn(disk: Disk, folder: string | null, { artifact }: Base) {
   }
 }
 
-/** The publisher's store, opened with the first tree that is asked of it. */
-class Shelf {
-  readonly #desk: Desk
+/** Opens the publisher's store on first use. */
+class LazyTreeStore {
+  readonly #publisher: Desk
   #store: Store | null = null
   #isLocked = false
 
-  constructor(desk: Desk) {
-    this.#desk = desk
+  constructor(publisher: Desk) {
+    this.#publisher = publisher
   }
 
   async take(
@@ -79,7 +78,7 @@ class Shelf {
     into: string,
     signal: AbortSignal
   ): Promise<TreeAt | MissingTree['why']> {
-    const { disk, places } = this.#desk
+    const { disk, places } = this.#publisher
     if (this.#isLocked) return 'locked'
     if ((await disk.stat(`${places.store}/cores`)) === null) return 'gone'
     const store = await this.#open()
@@ -95,8 +94,8 @@ class Shelf {
 
   async #open(): Promise<Store | null> {
     if (this.#store !== null) return this.#store
-    const { clock, dice, disk, places } = this.#desk
-    // Every command that needs no earlier tree is spared the loading of hypercore.
+    const { clock, dice, disk, places } = this.#publisher
+    // Imported lazily to avoid loading hypercore unless needed.
     const { Store: Opened } = await import('../../feed/store.ts')
     const store = new Opened(clock, dice, noop, { disk, folder: places.store })
     try {

@@ -11,25 +11,25 @@ import type { OperationOptions } from '../../../publish/operation.ts'
 import { needAuthority } from '../belief.ts'
 import { atStation } from './at-station.ts'
 
-/** Appends a statement, short of its quorum or not, to the feeds this machine writes. */
+/** Appends a statement to the local feeds, even without a quorum. */
 export async function appendAnswer(
   context: OperationOptions,
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
   entries: readonly Entry[]
 ): Promise<number> {
-  const authority = await needAuthority(desk)
+  const authority = await needAuthority(publisher)
   const { network, type, body } = draft.statement
   const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
-  return await atStation(context, { desk, authority, network: null }, async (station) => {
+  return await atStation(context, { desk: publisher, authority, network: null }, async (peer) => {
     await authority.intake(bytes, 'sign')
-    return await station.append(bytes, 0)
+    return await peer.append(bytes, 0)
   })
 }
 
 /** Whether this machine writes one of the feeds that the trust lists. */
-export async function ownsFeed(desk: Desk, { trust }: Believed): Promise<boolean> {
-  const pairs = await feedPairs(desk)
+export async function ownsFeed(publisher: Desk, { trust }: Believed): Promise<boolean> {
+  const pairs = await feedPairs(publisher)
   for (const { secret } of pairs) wipe(secret)
   const feeds = trust?.body.feeds ?? []
   return pairs.some(({ key }) => feeds.some((feed) => equal(feed, feedKey(key))))

@@ -7,45 +7,44 @@ import type { OperationOptions } from '../../../publish/operation.ts'
 import { amount } from '../../frame/text.ts'
 import { Station, type Network } from './station.ts'
 
-/** Whose station it is, and whom it reaches. */
-interface Post {
+interface WithPeerOptions {
   readonly desk: Desk
   readonly authority: Authority
-  /** Null: nobody. */
+  /** Null stays offline. */
   readonly network: Network | null
-  /** False: the store is left to the command that holds it. */
+  /** False skips opening the store, which another command may have locked. */
   readonly feeds?: boolean
-  /** Of trees and patches; default: no limit. */
+  /** Limit for trees and patches; unlimited by default. */
   readonly uploadBytesPerSecond?: number
 }
 
-/** Opens a station, works there, and closes it whatever comes of that. */
+/** Runs `work` with an open publisher peer and always closes it. */
 export async function atStation<T>(
   { out }: OperationOptions,
-  { desk, authority, ...options }: Post,
-  work: (station: Station) => Promise<T>
+  { desk: publisher, authority, ...options }: WithPeerOptions,
+  work: (peer: Station) => Promise<T>
 ): Promise<T> {
   const log: Log = (event, facts) =>
     out.detail(facts === undefined ? event : `${event} ${JSON.stringify(facts)}`)
-  const station = new Station(desk, authority, { ...options, log })
+  const peer = new Station(publisher, authority, { ...options, log })
   try {
-    await station.ready()
-    return await work(station)
+    await peer.ready()
+    return await work(peer)
   } finally {
-    await station.close()
+    await peer.close()
   }
 }
 
-/** Waits until peers brought what `isHere` looks for, or the time is over; nobody there is fine. */
+/** Waits until `isHere` is true. A timeout is not an error. */
 export async function askUntil(
   { out, signal }: OperationOptions,
-  { desk, station }: { readonly desk: Desk; readonly station: Station },
-  wish: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
+  { desk: publisher, station: peer }: { readonly desk: Desk; readonly station: Station },
+  request: { readonly what: string; readonly withinMs: number; readonly isHere: () => boolean }
 ): Promise<void> {
-  const endMs = desk.clock.steadyMs() + wish.withinMs
-  while (!wish.isHere() && desk.clock.steadyMs() < endMs) {
+  const endMs = publisher.clock.steadyMs() + request.withinMs
+  while (!request.isHere() && publisher.clock.steadyMs() < endMs) {
     signal.throwIfAborted()
-    out.progress(wish.what, amount(station.wire?.peers().length ?? 0, 'peer'))
-    await sleep(desk.clock, SECOND / 4, signal)
+    out.progress(request.what, amount(peer.wire?.peers().length ?? 0, 'peer'))
+    await sleep(publisher.clock, SECOND / 4, signal)
   }
 }

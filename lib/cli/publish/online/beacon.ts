@@ -13,16 +13,15 @@ import { hasKey } from '../../../trust/belief/quorum.ts'
 
 /** Nodes call a beacon stale after an hour: six are missed by then. */
 export const beaconEveryMs = 10 * MINUTE
-/** Each pause is drawn from so much of it either way, so that beacons do not march in step. */
-const SPREAD = 0.1
+/** Random variation of the interval, so beacons do not synchronise. */
+const JITTER = 0.1
 
-/** What a beacon needs of the network. */
 export interface BeaconPorts {
   readonly believed: () => Believed
-  /** What this end holds of single keys, own beacons among it. */
+  /** Stored evidence, including this key's beacons. */
   readonly kept: () => readonly Kept[]
   readonly say: (evidence: Evidence) => Promise<unknown>
-  /** Told after each. */
+  /** Called after each beacon is published. */
   readonly told: (evidence: Evidence) => void
 }
 
@@ -33,24 +32,24 @@ export interface BeaconOptions {
 }
 
 /**
- * Says every `everyMs`, a tenth more or less, what this home believes, until the signal comes.
- * Throws `BAD_KEY` as soon as a trust no longer lists the key: nobody listens to it then (S48).
+ * Publishes the trust state periodically until aborted. Throws `BAD_KEY` once the trust stops
+ * listing the key (S48).
  */
 export async function runBeacon(
-  desk: Desk,
+  publisher: Desk,
   ports: BeaconPorts,
   { key, everyMs, signal }: BeaconOptions
 ): Promise<void> {
   while (!signal.aborted) {
-    const believed = ports.believed()
-    demandRole(believed, key)
-    const heard = highestSeq(beaconsOf(ports.kept(), believed.network), key.key)
-    const nowMs = desk.clock.wallMs()
-    const evidence = await signBeacon(desk, believed, heard, { key, nowMs })
+    const trustState = ports.believed()
+    demandRole(trustState, key)
+    const seenSeq = highestSeq(beaconsOf(ports.kept(), trustState.network), key.key)
+    const nowMs = publisher.clock.wallMs()
+    const evidence = await signBeacon(publisher, trustState, seenSeq, { key, nowMs })
     await ports.say(evidence)
     ports.told(evidence)
-    const share = 1 - SPREAD + 2 * SPREAD * desk.dice.next()
-    await sleep(desk.clock, everyMs * share, signal)
+    const share = 1 - JITTER + 2 * JITTER * publisher.dice.next()
+    await sleep(publisher.clock, everyMs * share, signal)
   }
 }
 
@@ -66,9 +65,9 @@ export function demandRole(
   })
 }
 
-function beaconsOf(kept: readonly Kept[], network: Bytes): readonly Evidence[] {
-  // beside statements a pool keeps marks of its own, of one byte
-  const wires = kept.map(({ wire }) => wire).filter((wire) => wire.byteLength > 1)
+function beaconsOf(stored: readonly Kept[], network: Bytes): readonly Evidence[] {
+  // Skip the pool's one-byte markers.
+  const wires = stored.map(({ wire }) => wire).filter((wire) => wire.byteLength > 1)
   const all = wires.map((wire) => decodeEvidence(wire, network))
   return all.filter(({ body }) => body.tag === 'beacon')
 }

@@ -5,19 +5,19 @@ import type { Believed } from '../../../trust/belief/believed.ts'
 import { amount } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
-/** A census older than this says nothing about the fleet of today. */
+/** An older census produces a warning. */
 const FRESH_MS = 3 * HOUR
 
-/** How large the fleet is that a plan is made for; 0: there is none yet. */
+/** The fleet size to plan for; 0 if there is no fleet yet. */
 export interface FleetSize {
   readonly nodes: number
-  /** Why that is a guess, for people; null: it was counted lately. */
+  /** A warning if the size is not from a recent census. */
   readonly doubt: string | null
 }
 
 /**
- * The fleet as the last command that was online counted it, else as the newest release was planned
- * for. A plan for too few is no safer: one node is told to watch itself.
+ * Returns the last census, or else the size in the newest release's plan. Underestimating is
+ * unsafe: a one-node plan has no canaries.
  */
 export async function fleetSeen(
   { disk, clock, places }: Desk,
@@ -40,7 +40,7 @@ export async function fleetSeen(
   return { nodes, doubt: `nobody has counted the fleet, and the plan is for ${what}: ${how}` }
 }
 
-/** Keeps what was just seen, for `propose`, which works offline. */
+/** Saves the count for `propose`, which runs offline. */
 export async function writeCensus({ disk, clock, places }: Desk, nodes: number): Promise<void> {
   await disk.writeDurable(`${places.home}/census`, fromText(`${nodes} ${clock.wallMs()}\n`))
 }

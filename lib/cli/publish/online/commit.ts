@@ -37,7 +37,7 @@ import { dropOld } from './cores.ts'
 import { networkOf } from './network.ts'
 import { buildCores, waitForCopies, type Copies } from './seeding.ts'
 
-const LAST_LOOK_MS = 10 * SECOND
+const COUNTDOWN_MS = 10 * SECOND
 /** How long peers are asked for longer copies of an own feed before it is appended to. */
 const SETTLE_MS = 2 * SECOND
 
@@ -48,46 +48,46 @@ export interface Commit {
   readonly word: string
   /** `alone`, or how many other peers must hold it. */
   readonly wait: 'alone' | number
-  /** Beside a trust: releases it may leave without quorum, and answers to others. */
+  /** For a trust: releases to drop and extra release signatures. */
   readonly taken: Taken
 }
 
 /**
- * What a quorum signed goes out: counted, judged as a node will, tree cores built, written down,
- * appended to every live feed this machine owns, and held by others before it ends.
+ * Validates a signed draft, builds its cores, stores it, appends it to the local feeds and waits
+ * for peers to replicate it.
  */
-export async function commitDraft(context: Context, desk: Desk, commit: Commit): Promise<Outcome> {
+export async function commitDraft(context: Context, publisher: Desk, commit: Commit): Promise<Outcome> {
   const { draft } = commit
-  const { entries, data: counted } = await countedEntries(context, desk, commit)
+  const { entries, data: counted } = await countedEntries(context, publisher, commit)
   const { network, type, body } = draft.statement
   const bytes = encodeStatement({ network, type, body, entries: normaliseEntries(entries) })
   const isFirst = isZero(draft.statement.network)
-  if (!isFirst) await refuseUnfit(context, desk, commit, entries)
+  if (!isFirst) await validateCommit(context, publisher, commit, entries)
   if (context.dryRun) return { data: { ...counted, dryRun: true } }
-  // A first trust is for nobody yet but who signed it.
+  // No countdown for the first trust: it affects no nodes yet.
   if (!context.yes && !isFirst) {
     context.out.note(`committing ${nameOf(draft)} in 10 s, Ctrl-C stops it`)
-    await sleep(desk.clock, LAST_LOOK_MS, context.signal)
+    await sleep(publisher.clock, COUNTDOWN_MS, context.signal)
     context.signal.throwIfAborted()
   }
-  const authority = isFirst ? await foundHere(desk, draft) : await needAuthority(desk)
+  const authority = isFirst ? await joinNewNetwork(publisher, draft) : await needAuthority(publisher)
   const alone = commit.wait === 'alone' || isFirst
-  const online = alone ? null : await networkOf(context, desk)
-  return await atStation(context, { desk, authority, network: online }, async (station) => {
-    await buildCores(context, desk, { station, believed: authority.believed }, draft)
+  const online = alone ? null : await networkOf(context, publisher)
+  return await atStation(context, { desk: publisher, authority, network: online }, async (peer) => {
+    await buildCores(context, publisher, { station: peer, believed: authority.believed }, draft)
     refuseVerdict(draft, await authority.intake(bytes, 'commit'))
-    // Releases come behind the trust that lets their new signers count, here and in the feeds.
-    const improved = await improve(context, authority, commit)
-    const feeds = await station.append(bytes, SETTLE_MS)
-    for (const release of improved) await station.append(release, 0)
-    const copies = await waitForCopies(context, desk, station, commit)
-    if (draft.body.tag === 'release') await dropOld(desk, station, authority.believed)
+    // Releases must follow the trust that authorises their new signers.
+    const improved = await addReleaseSignatures(context, authority, commit)
+    const feeds = await peer.append(bytes, SETTLE_MS)
+    for (const release of improved) await peer.append(release, 0)
+    const copies = await waitForCopies(context, publisher, peer, commit)
+    if (draft.body.tag === 'release') await dropOld(publisher, peer, authority.believed)
     return report(context, { draft, feeds, copies, authority, counted })
   })
 }
 
-/** The answers to releases that came with a trust, taken in; what goes to the feeds of them. */
-async function improve(
+/** Stores release signatures submitted with a trust; returns the statements to append. */
+async function addReleaseSignatures(
   { out }: Context,
   authority: Authority,
   { draft, taken }: Commit
@@ -109,10 +109,10 @@ async function improve(
 }
 
 /** Every entry that counts; `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE` where it is not enough. */
-async function countedEntries(context: Context, desk: Desk, { draft, entries, word }: Commit) {
-  const authority = await openAuthority(desk)
-  const trust = await trustFor(desk, draft, authority?.believed ?? null)
-  const named = await trustNamed(desk, draft, authority?.believed ?? null)
+async function countedEntries(context: Context, publisher: Desk, { draft, entries, word: arg }: Commit) {
+  const authority = await openAuthority(publisher)
+  const trust = await trustFor(publisher, draft, authority?.believed ?? null)
+  const named = await trustNamed(publisher, draft, authority?.believed ?? null)
   const count = tally(draft, entries, { trust, named })
   const data = tallyData(draft, count)
   context.out.result('verify', data, null)
@@ -122,25 +122,25 @@ async function countedEntries(context: Context, desk: Desk, { draft, entries, wo
       context.out.note('a signer who comes with the next trust: give the answer to its commit')
     }
   }
-  demandComplete(draft, count, word)
+  demandComplete(draft, count, arg)
   return { entries: count.entries, data }
 }
 
-/** Judged as every node will, before anything is written. */
-async function refuseUnfit(
+/** Validates the statement as a node would, before anything is written. */
+async function validateCommit(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   { draft, taken }: Commit,
   entries: readonly Entry[]
 ): Promise<void> {
-  const { believed } = await needAuthority(desk)
-  if (!equal(believed.network, draft.network)) {
+  const { believed: trustState } = await needAuthority(publisher)
+  if (!equal(trustState.network, draft.network)) {
     throw new OtaError('WRONG_NETWORK', `${nameOf(draft)} is for another network than this home's`)
   }
   if (draft.body.tag === 'trust') {
-    refuseOrphans(believed, draft.body.trust, taken)
-    sayEnded(context, believed, draft.body.trust)
-    for (const { id, body } of lapsingEras(believed, draft.body.trust)) {
+    refuseOrphans(trustState, draft.body.trust, taken)
+    warnEndedReleases(context, trustState, draft.body.trust)
+    for (const { id, body } of lapsingEras(trustState, draft.body.trust)) {
       const who = 'its new signers run: ota-publish sign'
       context.out.warn(
         `era "${escapeText(body.name)}" loses its quorum; ${who} ${context.out.id(id)}`
@@ -148,12 +148,12 @@ async function refuseUnfit(
     }
   }
   const statement = { ...draft.statement, entries }
-  refuseVerdict(draft, admit(believed, statement, desk.clock.wallMs()))
+  refuseVerdict(draft, admit(trustState, statement, publisher.clock.wallMs()))
 }
 
-/** A raised epoch ends what is live: nodes keep running it, and none installs it any more. */
-function sayEnded({ out }: Context, believed: Believed, next: Trust): void {
-  const ended = endedByEpoch(believed, next)
+/** Warns that releases of an older epoch keep running but can no longer be installed. */
+function warnEndedReleases({ out }: Context, trustState: Believed, next: Trust): void {
+  const ended = endedByEpoch(trustState, next)
   if (ended.length === 0) return
   const names = ended.map(({ id, body }) => `${out.id(id)} (${body.channel})`).join(', ')
   out.warn(
@@ -166,15 +166,15 @@ function refuseVerdict(draft: Draft, verdict: Verdict): void {
   throw new OtaError(verdict.code, `${nameOf(draft)}: ${verdict.message}`)
 }
 
-/** The first trust founds the network that this home follows from now on. */
-async function foundHere(desk: Desk, draft: Draft): Promise<Authority> {
-  await refuseOtherNetwork(desk, draft.id)
+/** Makes this home follow the network created by a first trust. */
+async function joinNewNetwork(publisher: Desk, draft: Draft): Promise<Authority> {
+  await refuseOtherNetwork(publisher, draft.id)
   const join = { network: draft.id, checkpoint: { version: 1, id: draft.id } }
-  await writeJoin(desk, join)
-  return await openFor(desk, join)
+  await writeJoin(publisher, join)
+  return await openFor(publisher, join)
 }
 
-interface Done {
+interface CommitResult {
   readonly draft: Draft
   readonly feeds: number
   readonly copies: Copies
@@ -182,7 +182,7 @@ interface Done {
   readonly counted: ReturnType<typeof tallyData>
 }
 
-function report(context: Context, { draft, feeds, copies, authority, counted }: Done): Outcome {
+function report(context: Context, { draft, feeds, copies, authority, counted }: CommitResult): Outcome {
   const { network, trust } = authority.believed
   const checkpoint = trust === null ? null : { version: trust.body.version, id: trust.id }
   const join = formatJoin(network, checkpoint)

@@ -1,3 +1,4 @@
+/** Builds, counts and prunes the hypercores that carry releases. */
 import { equal, toHex, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { packTree } from '../../../artifact/pack.ts'
@@ -14,27 +15,27 @@ import type { Station } from './station.ts'
 import { applyExclusions } from '../../../artifact/exclude.ts'
 import { keepExclude, knownExclude } from '../../../publish/exclusions.ts'
 
-/** The publisher keeps the cores of so many releases of each channel. */
+/** Releases per channel whose cores are retained. */
 const KEPT_RELEASES = 10
 
 /** Builds one tree core from the folder it was packed from, unless the store holds it whole. */
-export async function buildTree(desk: Desk, station: Station, artifact: Artifact): Promise<void> {
-  if (await station.store.hasWhole(artifact.tree)) return
-  const folder = await knownFolder(desk, artifact.treeDigest)
+export async function buildTree(publisher: Desk, peer: Station, artifact: Artifact): Promise<void> {
+  if (await peer.store.hasWhole(artifact.tree)) return
+  const folder = await knownFolder(publisher, artifact.treeDigest)
   if (folder === null) {
     throw new OtaError('INCOMPLETE', `the tree for ${artifact.platform} is not on this machine`, {
       hint: 'pack the same folder here first: ota-publish pack DIR'
     })
   }
-  const exclude = await knownExclude(desk, artifact.treeDigest)
-  const { disk } = await applyExclusions(desk.disk, folder, exclude)
+  const exclude = await knownExclude(publisher, artifact.treeDigest)
+  const { disk } = await applyExclusions(publisher.disk, folder, exclude)
   const pack = await packTree(disk, folder, artifact.platform)
   if (!equal(pack.treeDigest, artifact.treeDigest)) {
     throw new OtaError('HASH_MISMATCH', `${folder} has changed since it was packed`, {
       hint: 'put its files back as they were, or propose it again'
     })
   }
-  await station.store.buildTreeCore(pack)
+  await peer.store.buildTreeCore(pack)
 }
 
 /**
@@ -42,17 +43,17 @@ export async function buildTree(desk: Desk, station: Station, artifact: Artifact
  * false if its blocks are not on this machine.
  */
 export async function buildPatches(
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   { patch }: Artifact
 ): Promise<boolean> {
   if (patch === null) return true
-  if (!(await station.store.hasWhole(patch))) {
-    const kept = await keptPatches(desk, patch)
-    if (kept === null) return false
-    await station.store.buildPatchCore(kept)
+  if (!(await peer.store.hasWhole(patch))) {
+    const stored = await keptPatches(publisher, patch)
+    if (stored === null) return false
+    await peer.store.buildPatchCore(stored)
   }
-  await dropPatchFile(desk, patch)
+  await dropPatchFile(publisher, patch)
   return true
 }
 
@@ -61,40 +62,40 @@ export async function buildPatches(
  * false if the bundle is not on this machine.
  */
 export async function buildSourceCore(
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   source: Source | null
 ): Promise<boolean> {
-  if (source === null || (await station.store.hasWhole(source.core))) return true
-  const kept = await sourceCore(desk, source)
-  if (kept === null) return false
-  await station.store.buildTreeCore(kept)
+  if (source === null || (await peer.store.hasWhole(source.core))) return true
+  const stored = await sourceCore(publisher, source)
+  if (stored === null) return false
+  await peer.store.buildTreeCore(stored)
   return true
 }
 
 /** Whether a tree core is whole here, or its folder is known. */
 export async function isTreeHere(
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   artifact: Artifact
 ): Promise<boolean> {
-  if (await station.store.hasWhole(artifact.tree)) return true
-  return (await knownFolder(desk, artifact.treeDigest)) !== null
+  if (await peer.store.hasWhole(artifact.tree)) return true
+  return (await knownFolder(publisher, artifact.treeDigest)) !== null
 }
 
 /**
- * Peers that hold every tree core whole, and every patch core; null: there is none. `rarest`: the
- * platform of which there are fewest.
+ * Returns the minimum peer count over tree cores and over patch cores (null if none), and the least
+ * replicated platform.
  */
 export function copiesOf(
-  station: Station,
+  peer: Station,
   artifacts: readonly Artifact[]
 ): {
   readonly trees: number
   readonly patches: number | null
   readonly rarest: string | null
 } {
-  const holders = (core: CoreRef): number => station.store.holders(core)
+  const holders = (core: CoreRef): number => peer.store.holders(core)
   const trees = artifacts.map(({ tree }) => holders(tree))
   const least = trees.length === 0 ? 0 : Math.min(...trees)
   const patches = artifacts.flatMap(({ patch }) => (patch === null ? [] : [holders(patch)]))
@@ -106,47 +107,47 @@ export function copiesOf(
 }
 
 /** The newest admitted releases of each channel, whose cores are served. */
-export function servedReleases(believed: Believed): readonly KnownRelease[] {
-  const channels = [...new Set(believed.releases.map(({ body }) => body.channel))]
-  return channels.flatMap((channel) => admittedReleases(believed, channel).slice(0, KEPT_RELEASES))
+export function servedReleases(trustState: Believed): readonly KnownRelease[] {
+  const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
+  return channels.flatMap((channel) => admittedReleases(trustState, channel).slice(0, KEPT_RELEASES))
 }
 
 /**
- * Gives back the disk of all but the last ten releases of each channel: their cores, and what was
- * remembered of their trees. What a kept one shares with them stays. Returns how many cores went.
+ * Deletes cores and cached metadata that no retained release uses. Returns the number of cores
+ * deleted.
  */
-export async function dropOld(desk: Desk, station: Station, believed: Believed): Promise<number> {
-  const kept = keptReleases(believed)
+export async function dropOld(publisher: Desk, peer: Station, trustState: Believed): Promise<number> {
+  const stored = keptReleases(trustState)
   const keep = new Set(
-    kept.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(namesOf))
+    stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(namesOf))
   )
-  const old = heldReleases(believed).filter((release) => !kept.includes(release))
+  const old = heldReleases(trustState).filter((release) => !stored.includes(release))
   let dropped = 0
   for (const artifact of old.flatMap(({ body }) => body.artifacts)) {
     for (const core of coresOf(artifact)) {
-      if (keep.has(toHex(core.key)) || !(await station.store.hasWhole(core))) continue
-      await station.store.drop(core)
+      if (keep.has(toHex(core.key)) || !(await peer.store.hasWhole(core))) continue
+      await peer.store.drop(core)
       dropped += 1
     }
     if (!keep.has(toHex(artifact.treeDigest))) {
-      await forgetPack(desk, artifact.treeDigest)
-      await keepExclude(desk, artifact.treeDigest, [])
+      await forgetPack(publisher, artifact.treeDigest)
+      await keepExclude(publisher, artifact.treeDigest, [])
     }
   }
   for (const { source } of old.map(({ body }) => body)) {
     if (source === null || keep.has(toHex(source.core.key))) continue
-    if (await station.store.hasWhole(source.core)) {
-      await station.store.drop(source.core)
+    if (await peer.store.hasWhole(source.core)) {
+      await peer.store.drop(source.core)
       dropped += 1
     }
-    await forgetSource(desk, source)
+    await forgetSource(publisher, source)
   }
   return dropped
 }
 
-/** Served ones, and the newest of those that lost their quorum: it may come back. */
-function keptReleases(believed: Believed): readonly KnownRelease[] {
-  const held = heldReleases(believed)
+/** Includes recent releases that lost their quorum, since they may regain it. */
+function keptReleases(trustState: Believed): readonly KnownRelease[] {
+  const held = heldReleases(trustState)
   const channels = [...new Set(held.map(({ body }) => body.channel))]
   const newest = channels.flatMap((channel) =>
     held
@@ -154,7 +155,7 @@ function keptReleases(believed: Believed): readonly KnownRelease[] {
       .toSorted((a, b) => compareOrder(b.body, a.body))
       .slice(0, KEPT_RELEASES)
   )
-  return [...new Set([...servedReleases(believed), ...newest])]
+  return [...new Set([...servedReleases(trustState), ...newest])]
 }
 
 function heldReleases({ held }: Believed): readonly KnownRelease[] {

@@ -16,22 +16,22 @@ import { networkOf } from './network.ts'
 const FIND_MS = 10 * SECOND
 
 /**
- * The release of that name, which had its quorum; of any other nobody listens to a single key. When
- * it is not here peers are asked first, unless the command is to stay alone. `USAGE`: nobody knows
- * it. `THRESHOLD_NOT_MET`: it has no quorum.
+ * Resolves a release, querying peers if needed unless `--alone` is set. Throws `USAGE` if it is
+ * unknown, and `THRESHOLD_NOT_MET` without a quorum, since nodes ignore evidence about such
+ * releases.
  */
 export async function findReleased(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
-  word: string
+  arg: string
 ): Promise<KnownRelease> {
-  if (!isHere(authority.believed, word) && !context.flags.has('alone')) {
-    await askPeers(context, desk, authority, word)
+  if (!isHere(authority.believed, arg) && !context.flags.has('alone')) {
+    await askPeers(context, publisher, authority, arg)
   }
-  const { believed } = authority
-  const release = heldRelease(believed, releaseNamed(believed, word))
-  if (believed.releases.some(({ id }) => equal(id, release.id))) return release
+  const { believed: trustState } = authority
+  const release = heldRelease(trustState, releaseNamed(trustState, arg))
+  if (trustState.releases.some(({ id }) => equal(id, release.id))) return release
   throw new OtaError(
     'THRESHOLD_NOT_MET',
     `release ${toShortName(release.id)} has no quorum here, so no node runs it`,
@@ -39,9 +39,9 @@ export async function findReleased(
   )
 }
 
-function isHere(believed: Believed, word: string): boolean {
+function isHere(trustState: Believed, arg: string): boolean {
   try {
-    releaseNamed(believed, word)
+    releaseNamed(trustState, arg)
     return true
   } catch (error) {
     if (isOtaError(error, 'USAGE')) return false
@@ -51,17 +51,17 @@ function isHere(believed: Believed, word: string): boolean {
 
 async function askPeers(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
-  word: string
+  arg: string
 ): Promise<void> {
-  const network = await networkOf(context, desk)
-  const wish = {
+  const network = await networkOf(context, publisher)
+  const request = {
     what: 'asking for the release',
     withinMs: Math.min(context.timeoutMs ?? FIND_MS, FIND_MS),
-    isHere: () => isHere(authority.believed, word)
+    isHere: () => isHere(authority.believed, arg)
   }
-  await atStation(context, { desk, authority, network, feeds: false }, async (station) => {
-    await askUntil(context, { desk, station }, wish)
+  await atStation(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
+    await askUntil(context, { desk: publisher, station: peer }, request)
   })
 }

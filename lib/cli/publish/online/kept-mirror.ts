@@ -7,25 +7,22 @@ import { servedReleases } from './cores.ts'
 import { shelfOf } from './shelf.ts'
 import type { Station } from './station.ts'
 
-/**
- * A mirror that is as new as what this home knows: whoever has nothing else than a mirror hears of
- * a brake by it.
- */
+/** Keeps a mirror current, so that mirror-only nodes also receive brakes. */
 export class KeptMirror {
   readonly #context: OperationOptions
   readonly #folder: string
-  readonly #desk: Desk
-  readonly #station: Station
+  readonly #publisher: Desk
+  readonly #peer: Station
   readonly #authority: Authority
-  #isOld = true
-  #fault = ''
+  #isStale = true
+  #lastError = ''
 
   constructor(
     context: OperationOptions,
     {
       folder,
-      desk,
-      station,
+      desk: publisher,
+      station: peer,
       authority
     }: {
       readonly folder: string
@@ -36,31 +33,31 @@ export class KeptMirror {
   ) {
     this.#context = context
     this.#folder = folder
-    this.#desk = desk
-    this.#station = station
+    this.#publisher = publisher
+    this.#peer = peer
     this.#authority = authority
-    const change = (): void => void (this.#isOld = true)
-    // Both end with the station, and the command with them.
+    const change = (): void => void (this.#isStale = true)
+    // No need to unsubscribe: both last as long as the command.
     authority.onChange(change)
-    station.wire?.onChange(change)
+    peer.wire?.onChange(change)
   }
 
-  /** Writes what is new, if anything is. A disk that is full is told once, and tried again. */
+  /** Exports pending changes. A failure is reported once and retried on the next call. */
   async look(): Promise<void> {
-    if (!this.#isOld) return
-    this.#isOld = false
+    if (!this.#isStale) return
+    this.#isStale = false
     const served = servedReleases(this.#authority.believed)
-    const shelf = shelfOf(this.#desk, this.#station, this.#authority)
+    const shelf = shelfOf(this.#publisher, this.#peer, this.#authority)
     const { signal, out } = this.#context
-    const wish = { folder: this.#folder, releases: served, kept: served, signal }
+    const request = { folder: this.#folder, releases: served, kept: served, signal }
     try {
-      await exportMirror(shelf, wish)
-      this.#fault = ''
+      await exportMirror(shelf, request)
+      this.#lastError = ''
     } catch (error) {
       if (!isOtaError(error)) throw error
-      this.#isOld = true
-      if (error.message !== this.#fault) out.warn(`the mirror is not up to date: ${error.message}`)
-      this.#fault = error.message
+      this.#isStale = true
+      if (error.message !== this.#lastError) out.warn(`the mirror is not up to date: ${error.message}`)
+      this.#lastError = error.message
     }
   }
 }

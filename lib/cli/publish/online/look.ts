@@ -1,3 +1,4 @@
+/** Loads evidence from disk and waits for it to sync from peers. */
 import { toHex } from '../../../base/bytes.ts'
 import { SECOND } from '../../../base/units.ts'
 import type { Authority } from '../../../authority/authority.ts'
@@ -11,61 +12,58 @@ import type { OperationOptions } from '../../../publish/operation.ts'
 import { amount } from '../../frame/text.ts'
 import { openKept, type Station } from './station.ts'
 
-/** How long one look waits for peers and their evidence. */
-const LOOK_MS = 10 * SECOND
-const AGAIN_MS = SECOND
-/** Seconds in which a whole look asks every other one. */
-const ASKED_OFTEN = 12
+const SYNC_TIMEOUT_MS = 10 * SECOND
+const POLL_MS = SECOND
+/** For this many seconds, peers are polled every other second. */
+const BURST_SECONDS = 12
 
-/** What keys said alone, as this home keeps it; nobody is asked. */
-export async function keptEvidence(desk: Desk, authority: Authority): Promise<Pool> {
+export async function keptEvidence(publisher: Desk, authority: Authority): Promise<Pool> {
   const pool = new Pool(authority.believed)
-  await openKept(desk, pool, noop)
+  await openKept(publisher, pool, noop)
   return pool
 }
 
-/** Until two rounds with peers are through; nobody there is shown, not an error. */
+/** Waits for two sync rounds or the timeout. Having no peers is not an error. */
 export async function firstLook(
   context: OperationOptions,
-  desk: Desk,
-  station: Station
+  publisher: Desk,
+  peer: Station
 ): Promise<void> {
-  const startMs = desk.clock.steadyMs()
-  const endMs = startMs + (context.timeoutMs ?? LOOK_MS)
-  while (!context.signal.aborted && desk.clock.steadyMs() < endMs) {
-    if (station.wire?.settled(startMs) === true) return
-    context.out.progress('asking peers', amount(station.wire?.peers().length ?? 0, 'peer'))
-    await sleep(desk.clock, AGAIN_MS / 4, context.signal)
+  const startMs = publisher.clock.steadyMs()
+  const endMs = startMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
+  while (!context.signal.aborted && publisher.clock.steadyMs() < endMs) {
+    if (peer.wire?.settled(startMs) === true) return
+    context.out.progress('asking peers', amount(peer.wire?.peers().length ?? 0, 'peer'))
+    await sleep(publisher.clock, POLL_MS / 4, context.signal)
   }
 }
 
 /**
- * Until peers were asked twice and the second time brought nobody new. Who has just come holds
- * nothing, and slots arrive before what is said from them: a first look alone may find nobody, or
- * only some. The end of its time ends it too.
+ * Syncs until the count is stable or time runs out. One round may be incomplete, because
+ * memberships arrive before the evidence that depends on them.
  */
 export async function wholeLook(
   context: OperationOptions,
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   counted: (pool: Pool) => number
 ): Promise<void> {
-  const { clock } = desk
+  const { clock } = publisher
   let sinceMs = clock.steadyMs()
-  const endMs = sinceMs + (context.timeoutMs ?? LOOK_MS)
+  const endMs = sinceMs + (context.timeoutMs ?? SYNC_TIMEOUT_MS)
   let before = 0
   for (let tick = 0; !context.signal.aborted && clock.steadyMs() < endMs; tick++) {
-    const { wire, pool } = station
+    const { wire, pool } = peer
     const heard = counted(pool)
     if (wire?.settled(sinceMs) === true) {
       if (heard > 0 && heard === before) return
       before = heard
       sinceMs = clock.steadyMs()
     }
-    // Peers answer a few such questions at once, and then one in ten seconds.
-    if (tick % (tick < ASKED_OFTEN ? 2 : 10) === 0) wire?.walk()
+    // Peers allow a short burst, then one request every ten seconds.
+    if (tick % (tick < BURST_SECONDS ? 2 : 10) === 0) wire?.walk()
     context.out.progress('counting', amount(heard, 'node'))
-    await sleep(desk.clock, AGAIN_MS, context.signal)
+    await sleep(publisher.clock, POLL_MS, context.signal)
   }
 }
 

@@ -9,23 +9,23 @@ import { readInvite } from '../../node/invite.ts'
 import { absolute } from '../desk.ts'
 import type { Network } from './station.ts'
 
-/** From the flags, else from `[swarm]` of `--config`, else the public network. */
-export async function networkOf(context: Context, desk: Desk): Promise<Network> {
+/** Reads network options from flags, then `[swarm]` in `--config`. Defaults to the public DHT. */
+export async function networkOf(context: Context, publisher: Desk): Promise<Network> {
   const { flags } = context
-  const file = context.config === null ? {} : await readSwarm(desk, context.config)
+  const file = context.config === null ? {} : await readSwarm(publisher, context.config)
   const peers = flags.list('peers').flatMap((list) => list.split(','))
   return {
     peers: peers.length > 0 ? peers : (file.peers ?? []),
     bootstrap: bootstrapOf(flags.text('bootstrap') ?? file.bootstrap ?? 'public'),
     host: flags.text('host') ?? file.host ?? null,
     port: flags.count('port', 1, 65_535) ?? file.port ?? null,
-    identity: await slotOf(context, desk)
+    identity: await loadIdentity(context, publisher)
   }
 }
 
-/** Taken of `--invite` once and kept: a second key in that slot would blind both (S103). */
-async function slotOf({ flags }: Context, desk: Desk): Promise<Identity | null> {
-  const { disk, dice, clock, places } = desk
+/** Claims a slot from `--invite` once and reuses it: two keys in a slot invalidate both (S103). */
+async function loadIdentity({ flags }: Context, publisher: Desk): Promise<Identity | null> {
+  const { disk, dice, clock, places } = publisher
   const folder = `${places.home}/member`
   const path = flags.text('invite')
   if (path === null && (await disk.stat(`${folder}/membership`)) === null) return null
@@ -47,16 +47,16 @@ function bootstrapOf(text: string): Network['bootstrap'] {
 }
 
 /** `[swarm]` with peers, bootstrap, host, port; anything else is `CONFIG_INVALID`. */
-async function readSwarm(desk: Desk, path: string): Promise<Swarm> {
-  const bytes = await desk.disk.read(path)
+async function readSwarm(publisher: Desk, path: string): Promise<Swarm> {
+  const bytes = await publisher.disk.read(path)
   if (bytes === null) throw new OtaError('CONFIG_INVALID', `there is no file ${path}`)
   const read = readToml(bytes)
   if ('reason' in read) {
     throw new OtaError('CONFIG_INVALID', `${path}, ${slipText(read)}`, { hint: read.hint })
   }
   const whole = read.values
-  const strange = Object.keys(whole).find((key) => key !== 'swarm')
-  if (strange !== undefined) throw invalid(path, strange, 'is not known here')
+  const unknownKey = Object.keys(whole).find((key) => key !== 'swarm')
+  if (unknownKey !== undefined) throw invalid(path, unknownKey, 'is not known here')
   const swarm = whole['swarm'] ?? {}
   if (typeof swarm !== 'object') throw invalid(path, 'swarm', 'must be a table')
   let found: Swarm = {}
@@ -79,6 +79,6 @@ function swarmValue(path: string, key: string, value: unknown): Swarm {
   throw invalid(path, `swarm.${key}`, known ? 'has a wrong value' : 'is not known here')
 }
 
-function invalid(path: string, key: string, why: string): OtaError {
-  return new OtaError('CONFIG_INVALID', `${path}: ${key} ${why}`)
+function invalid(path: string, key: string, reason: string): OtaError {
+  return new OtaError('CONFIG_INVALID', `${path}: ${key} ${reason}`)
 }

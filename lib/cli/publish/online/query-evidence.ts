@@ -7,34 +7,30 @@ import { networkOf } from './network.ts'
 import { firstLook, keptEvidence, wholeLook } from './look.ts'
 
 /**
- * The same, with what peers know when the command says how to reach them; so a signer without a
- * network is never made to wait.
+ * Loads evidence, querying peers only if network options were given, so offline signers never wait.
  */
 export async function evidenceOf(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority
 ): Promise<Pool> {
   const { flags } = context
   const isOnline =
     flags.list('peers').length > 0 || flags.text('bootstrap') !== null || context.config !== null
-  return isOnline ? await askPeers(context, desk, authority) : await keptEvidence(desk, authority)
+  return isOnline ? await askPeers(context, publisher, authority) : await keptEvidence(publisher, authority)
 }
 
-/**
- * What peers know, the public ones unless told otherwise; a look takes `--timeout` at most.
- * `counted`: how many were heard of what is looked for: the look lasts until that stays the same.
- */
+/** Syncs evidence for at most `--timeout`. With `counted`, continues until that count is stable. */
 export async function askPeers(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
   counted: ((pool: Pool) => number) | null = null
 ): Promise<Pool> {
-  const network = await networkOf(context, desk)
-  return await atStation(context, { desk, authority, network, feeds: false }, async (station) => {
-    if (counted === null) await firstLook(context, desk, station)
-    else await wholeLook(context, desk, station, counted)
-    return station.pool
+  const network = await networkOf(context, publisher)
+  return await atStation(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
+    if (counted === null) await firstLook(context, publisher, peer)
+    else await wholeLook(context, publisher, peer, counted)
+    return peer.pool
   })
 }

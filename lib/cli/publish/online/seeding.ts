@@ -1,3 +1,4 @@
+/** Prepares a release's cores and waits for peers to replicate them. */
 import { toHex } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE } from '../../../base/units.ts'
@@ -11,17 +12,17 @@ import { waitUntil, type Station } from './station.ts'
 
 const WAIT_MS = 10 * MINUTE
 
-/** Tree cores and patch cores are whole here before anybody hears of the release. */
+/** Must complete before the release is announced. */
 export async function buildCores(
   context: OperationOptions,
-  desk: Desk,
-  { station, believed }: { readonly station: Station; readonly believed: Believed },
+  publisher: Desk,
+  { station: peer, believed: trustState }: { readonly station: Station; readonly believed: Believed },
   draft: Draft
 ): Promise<void> {
   if (draft.body.tag !== 'release') return
-  const isOut = believed.held.has(toHex(draft.id))
+  const isPublished = trustState.held.has(toHex(draft.id))
   const { source } = draft.body.release
-  if (!(await buildSourceCore(desk, station, source)) && !isOut) {
+  if (!(await buildSourceCore(publisher, peer, source)) && !isPublished) {
     throw new OtaError('INCOMPLETE', 'the source is not on this machine', {
       hint: 'commit where it was packed: a bundle made again has other bytes'
     })
@@ -29,17 +30,16 @@ export async function buildCores(
   for (const artifact of draft.body.release.artifacts) {
     const { platform } = artifact
     context.out.progress('building cores', platform)
-    await buildTree(desk, station, artifact)
-    if ((await buildPatches(desk, station, artifact)) || isOut) continue
+    await buildTree(publisher, peer, artifact)
+    if ((await buildPatches(publisher, peer, artifact)) || isPublished) continue
     throw new OtaError('INCOMPLETE', `the patches for ${platform} are not on this machine`, {
       hint: 'commit where it was packed, or pack and propose it again here: ota-publish pack DIR'
     })
   }
 }
 
-/** Who else has it. */
 export interface Copies {
-  /** Peers that hold every tree core whole; of other statements, peers that believe what we do. */
+  /** Peers with every tree core or, for other statements, with the same trust state. */
   readonly whole: number
   /** Peers that hold every patch core whole; null where there is none. */
   readonly patches: number | null
@@ -48,25 +48,24 @@ export interface Copies {
 }
 
 /**
- * Full copies elsewhere; `NOT_SEEDED` when they do not come in time. The statement stays out. Trees
- * are waited for: with them every node gets there. Patches make it cheap, and nodes pass on the
- * ones they took.
+ * Throws `NOT_SEEDED` on timeout; the statement stays published. Only trees are awaited, because
+ * patches are an optimisation.
  */
 export async function waitForCopies(
   context: OperationOptions,
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   { draft, wait }: { readonly draft: Draft; readonly wait: 'alone' | number }
 ): Promise<Copies> {
-  if (wait === 'alone' || station.wire === null) return { whole: 0, patches: null, of: '' }
-  const count = (): Copies => countCopies(station, draft)
+  if (wait === 'alone' || peer.wire === null) return { whole: 0, patches: null, of: '' }
+  const count = (): Copies => countCopies(peer, draft)
   const later = draft.body.tag === 'release' ? ': behind another rollout they fetch it later' : ''
   const withinMs = context.timeoutMs ?? WAIT_MS
   await waitUntil(
-    desk,
+    publisher,
     () => {
       const { whole, of } = count()
-      const peers = station.wire?.peers().length ?? 0
+      const peers = peer.wire?.peers().length ?? 0
       const have = `${whole} of ${wait}, ${amount(peers, 'peer')}`
       context.out.progress(`waiting for copies${of}`, have)
       return whole >= wait
@@ -87,10 +86,10 @@ export async function waitForCopies(
   return count()
 }
 
-function countCopies(station: Station, { body }: Draft): Copies {
-  if (body.tag !== 'release') return { whole: station.inAgreement(), patches: null, of: '' }
+function countCopies(peer: Station, { body }: Draft): Copies {
+  if (body.tag !== 'release') return { whole: peer.inAgreement(), patches: null, of: '' }
   const { artifacts } = body.release
-  const { trees, patches, rarest } = copiesOf(station, artifacts)
+  const { trees, patches, rarest } = copiesOf(peer, artifacts)
   const of = artifacts.length > 1 && rarest !== null ? ` of ${rarest}` : ''
   return { whole: trees, patches, of }
 }

@@ -3,18 +3,18 @@ import type { Desk } from '../../../publish/desk.ts'
 import type { Shelf } from '../../node/bundle/ports.ts'
 import type { Station } from './station.ts'
 
-/** What files and mirrors are made from, at a publisher's. */
-export function shelfOf(desk: Desk, station: Station, authority: Authority): Shelf {
-  const { disk, clock, places } = desk
+/** Adapts a publisher peer for bundle and mirror export. */
+export function shelfOf(publisher: Desk, peer: Station, authority: Authority): Shelf {
+  const { disk, clock, places } = publisher
   const nowMs = (): number => clock.wallMs()
   return {
     disk,
     home: places.home,
     authority,
-    pool: station.pool,
-    store: station.store,
+    pool: peer.pool,
+    store: peer.store,
     nowMs,
-    hear: (wire) => station.pool.offer(wire, nowMs()),
+    hear: (wire) => peer.pool.offer(wire, nowMs()),
     versionOf: () => null
   }
 }

@@ -16,13 +16,12 @@ import { refusals } from '../../../trust/views/permission.ts'
 import { thisPlatform } from '../platform.ts'
 import type { Station } from './station.ts'
 
-/** What beacons say, and what they name that is not here. */
+/** Beacon freshness and any statements beacons report that are missing locally. */
 export interface Word {
   readonly freshness: Freshness
   readonly claim: Claim | null
 }
 
-/** What is shown of one channel. */
 export interface Row {
   readonly channel: string
   /** The release of the rollout, or the newest one. */
@@ -36,76 +35,75 @@ export interface Row {
   /** A quorum has ended it. */
   readonly aborted: boolean
   readonly brakes: Brakes
-  /** What builders say of each of its platforms, and how many organisations must. */
+  /** Attestations per platform. */
   readonly attested: readonly Attestations[]
   readonly attestNeed: number
   /** First shadows, votes of operators, and the key outside of the trust. */
   readonly assent: AssentView
 }
 
-/** The rollouts as one outsider sees them; what it concluded stays in memory between looks. */
+/** Evaluates rollouts as a non-member, keeping decision state in memory between polls. */
 export class Sight {
-  readonly #desk: Desk
+  readonly #publisher: Desk
   readonly #authority: Authority
-  readonly #station: Station
+  readonly #peer: Station
   readonly #memories = new Map<string, RolloutMemory>()
 
-  constructor(desk: Desk, authority: Authority, station: Station) {
-    this.#desk = desk
+  constructor(publisher: Desk, authority: Authority, peer: Station) {
+    this.#publisher = publisher
     this.#authority = authority
-    this.#station = station
+    this.#peer = peer
   }
 
-  /** How sure this end can be that nothing is kept from it. */
   freshness(): Word {
-    const nowMs = this.#desk.clock.wallMs()
-    const { pool } = this.#station
+    const nowMs = this.#publisher.clock.wallMs()
+    const { pool } = this.#peer
     return { freshness: pool.freshness(nowMs), claim: pool.claim(nowMs) }
   }
 
   look(): readonly Row[] {
     const { releases } = this.#authority.believed
     const channels = [...new Set(releases.map(({ body }) => body.channel))]
-    return channels.flatMap((channel) => this.#lookAt(channel))
+    return channels.flatMap((channel) => this.#pollChannel(channel))
   }
 
-  #lookAt(channel: string): readonly Row[] {
-    const { believed } = this.#authority
-    const nowMs = this.#desk.clock.wallMs()
+  #pollChannel(channel: string): readonly Row[] {
+    const { believed: trustState } = this.#authority
+    const nowMs = this.#publisher.clock.wallMs()
     const memory = this.#memories.get(channel) ?? emptyMemory
     const decision = decide(this.#input(channel, memory, nowMs))
     this.#memories.set(channel, decision.memory)
     const { view, halted, completed } = decision
-    const admitted = admittedReleases(believed, channel)
+    const admitted = admittedReleases(trustState, channel)
     const live = admitted.find(({ id }) => view.release !== null && equal(id, view.release))
     const release = live ?? admitted[0]
     if (release === undefined) return []
     const { id } = release
-    const { pool } = this.#station
-    const mine = toHex(id.subarray(0, 8))
+    const { pool } = this.#peer
+    const idPrefix = toHex(id.subarray(0, 8))
     const hex = toHex(id)
     const { artifacts, policy } = release.body
-    const running = pool.members(nowMs).filter((member) => member.running === mine).length
+    const running = pool.members(nowMs).filter((member) => member.running === idPrefix).length
     return [
       {
         channel,
         release,
         view,
-        nodes: this.#station.census(),
+        nodes: this.#peer.census(),
         running,
-        halted: halted.some((one) => equal(one, id)),
-        completed: completed.some((one) => equal(one, id)),
-        aborted: refusals(believed, id).aborted.length > 0,
+        halted: halted.some((other) => equal(other, id)),
+        completed: completed.some((other) => equal(other, id)),
+        aborted: refusals(trustState, id).aborted.length > 0,
         brakes: pool.brakes(hex, nowMs),
         attested: artifacts.map((_, index) => pool.attestations(hex, index, nowMs)),
-        attestNeed: Math.max(attestNeeded(believed), policy.others.attest),
-        assent: assentView({ pool, believed, nowMs }, id)
+        attestNeed: Math.max(attestNeeded(trustState), policy.others.attest),
+        assent: assentView({ pool, believed: trustState, nowMs }, id)
       }
     ]
   }
 
   #input(channel: string, memory: RolloutMemory, nowMs: number): DecideInput {
-    const { wire, pool } = this.#station
+    const { wire, pool } = this.#peer
     return {
       nowMs,
       believed: this.#authority.believed,

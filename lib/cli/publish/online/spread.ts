@@ -1,3 +1,4 @@
+/** Publishes evidence and waits for peers to receive it. */
 import { OtaError } from '../../../base/errors.ts'
 import { MINUTE, SECOND } from '../../../base/units.ts'
 import { skewMs as aheadMsMax } from '../../../crowd/answers.ts'
@@ -12,13 +13,13 @@ const WAIT_MS = MINUTE
 /** How often peers are asked again whether they hold what we do. */
 const ASK_EVERY_MS = 5 * SECOND
 
-/** Throws `CONTROL_OUT_OF_BOUNDS` for what every node would make nothing of. */
+/** Throws `CONTROL_OUT_OF_BOUNDS` if nodes would ignore the evidence. */
 export async function sayOrRefuse(
-  station: Station,
+  localPeer: Station,
   what: string,
   evidence: Evidence
 ): Promise<void> {
-  const { answer } = await station.say(evidence)
+  const { answer } = await localPeer.say(evidence)
   if (answer === 'accepted' || answer === 'duplicate') return
   throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it stays here`, {
     hint: 'its key or its release left the trust, or the key has said all it may in this epoch'
@@ -26,24 +27,23 @@ export async function sayOrRefuse(
 }
 
 /**
- * Waits until peers have what was said since `sinceSteadyMs`: they were given it, and two of them,
- * or the only one, have compared what they hold with us. Returns how many are connected; 0 offline.
- * `NO_PEERS` when fewer than `reach` are, or it takes longer than `--timeout`: it stays on disk.
- * `CLOCK_SKEW` when they have it and ignore it, because this clock dated it ahead of theirs.
+ * Waits until `reach` peers are connected and two (or the only one) have synced since
+ * `sinceSteadyMs`. Returns the peer count, 0 offline. Throws `NO_PEERS` on timeout (the evidence
+ * stays on disk) and `CLOCK_SKEW` if peers would ignore it as future-dated.
  */
 export async function waitForPeers(
   context: OperationOptions,
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  localPeer: Station,
   since: { readonly what: string; readonly reach: number; readonly sinceSteadyMs: number }
 ): Promise<number> {
   const { what, reach, sinceSteadyMs } = since
-  const { wire } = station
+  const { wire } = localPeer
   if (wire === null) return 0
   const ready = (): number => wire.peers().filter((peer) => peer.ready).length
   let askedMs = sinceSteadyMs
-  const isThere = (): boolean => {
-    const nowMs = desk.clock.steadyMs()
+  const isDelivered = (): boolean => {
+    const nowMs = publisher.clock.steadyMs()
     if (nowMs - askedMs >= ASK_EVERY_MS && ready() > 0) {
       askedMs = nowMs
       wire.walk()
@@ -51,20 +51,20 @@ export async function waitForPeers(
     context.out.progress(`spreading ${what}`, amount(ready(), 'peer'))
     return ready() >= reach && wire.settled(sinceSteadyMs)
   }
-  await waitUntil(desk, isThere, {
+  await waitUntil(publisher, isDelivered, {
     withinMs: context.timeoutMs ?? WAIT_MS,
     signal: context.signal,
-    late: () => notThere(what, ready(), reach)
+    late: () => noPeersError(what, ready(), reach)
   })
-  refuseAhead(
+  checkClockSkew(
     what,
     wire.peers().filter((peer) => peer.ready)
   )
   return ready()
 }
 
-/** What is dated further ahead than nodes allow is nothing to them until then (S48). */
-function refuseAhead(what: string, peers: readonly { readonly skewMs: number }[]): void {
+/** Nodes ignore evidence dated too far in the future (S48). */
+function checkClockSkew(what: string, peers: readonly { readonly skewMs: number }[]): void {
   const behind = peers.map(({ skewMs }) => -skewMs).toSorted((a, b) => a - b)
   const aheadMs = behind[behind.length >> 1] ?? 0
   if (aheadMs <= aheadMsMax) return
@@ -76,7 +76,7 @@ function refuseAhead(what: string, peers: readonly { readonly skewMs: number }[]
   })
 }
 
-function notThere(what: string, have: number, need: number): OtaError {
+function noPeersError(what: string, have: number, need: number): OtaError {
   const who = have === 0 ? 'nobody answers' : `${amount(have, 'peer')} of ${need} may have it`
   return new OtaError('NO_PEERS', `${what} is signed and kept here, but ${who}`, {
     hint: 'keep "ota-publish seed" running, which passes it on; check --bootstrap and --peers',

@@ -29,27 +29,26 @@ export interface Network {
   readonly bootstrap: readonly HostPort[] | 'public' | 'none'
   readonly host: string | null
   readonly port: number | null
-  /** The slot of this home; null: it has none, and members only talk to members. */
+  /** Membership identity, required in members-only networks. */
   readonly identity: Identity | null
 }
 
 export interface StationOptions {
-  /** Null: only the store, nobody is reached. */
+  /** Null stays offline. */
   readonly network: Network | null
   readonly log: Log
   /** False: no store is opened, so that it works beside a command that holds it; default true. */
   readonly feeds?: boolean
-  /** Of trees and patches, to all peers together; default: no limit. */
+  /** Total limit for trees and patches; unlimited by default. */
   readonly uploadBytesPerSecond?: number
 }
 
 /**
- * A publisher's end of the network: its store, the feeds it reads and writes, and, when online, the
- * wire. It installs nothing and reports nothing; what single keys said (brakes, attestations,
- * beacons) it keeps on disk and passes on.
+ * The publisher's store, feeds and optional gossip connection. It persists and relays brakes,
+ * attestations and beacons, but never installs or reports.
  */
 export class Station extends Life {
-  readonly #desk: Desk
+  readonly #publisher: Desk
   readonly #authority: Authority
   readonly #network: Network | null
   readonly #log: Log
@@ -57,17 +56,17 @@ export class Station extends Life {
   readonly store: Store
   readonly pool: Pool
   #wire: Wire | null = null
-  #kept: EvidenceStore | null = null
+  #evidence: EvidenceStore | null = null
 
-  constructor(desk: Desk, authority: Authority, options: StationOptions) {
+  constructor(publisher: Desk, authority: Authority, options: StationOptions) {
     super()
     const { network, log, feeds, uploadBytesPerSecond = Infinity } = options
     this.#hasFeeds = feeds ?? true
-    this.#desk = desk
+    this.#publisher = publisher
     this.#authority = authority
     this.#network = network
     this.#log = log
-    const { clock, dice, disk, places } = desk
+    const { clock, dice, disk, places } = publisher
     this.store = new Store(clock, dice, log, {
       disk,
       folder: places.store,
@@ -85,11 +84,11 @@ export class Station extends Life {
     const { pool } = this
     const authority = this.#authority
     this.own(trackAuthority(pool, authority))
-    const evidence = (this.#kept = this.own(await openKept(this.#desk, pool, this.#log)))
+    const evidence = (this.#evidence = this.own(await openKept(this.#publisher, pool, this.#log)))
     if (this.#hasFeeds) await this.#startStore()
     if (this.#network !== null) this.#wire = this.own(await this.#createWire(this.#network))
     const store = this.#hasFeeds ? this.store : null
-    const parts = { clock: this.#desk.clock, authority, pool, store, wire: this.#wire }
+    const parts = { clock: this.#publisher.clock, authority, pool, store, wire: this.#wire }
     const onChange = (): void => void evidence.write().catch(inBackground)
     await this.own(new Replication(parts, { onChange })).ready()
     if (this.#wire === null) return
@@ -107,7 +106,7 @@ export class Station extends Life {
   }
 
   async #createWire(network: Network): Promise<Wire> {
-    const { clock, dice, disk, places } = this.#desk
+    const { clock, dice, disk, places } = this.#publisher
     const { identity, ...reach } = network
     if (identity === null && this.#authority.believed.trust?.body.access === 'members') {
       throw new OtaError('USAGE', 'nodes of this network talk to members only', {
@@ -131,7 +130,7 @@ export class Station extends Life {
   async append(statement: Bytes, settleMs: number): Promise<number> {
     const feeds = this.#authority.believed.trust?.body.feeds ?? []
     const shut = this.store.feeds().filter(({ state }) => state !== 'reading')
-    const pairs = await feedPairs(this.#desk)
+    const pairs = await feedPairs(this.#publisher)
     try {
       let appended = 0
       for (const pair of pairs) {
@@ -148,17 +147,14 @@ export class Station extends Life {
     }
   }
 
-  /**
-   * Says something of an own key: into the pool, on disk, and to peers if there are any. Returns
-   * what the pool made of it: `ignored` is what every node would make of it.
-   */
+  /** Adds evidence to the pool, persists it and sends it to peers. Returns the pool's result. */
   async say({ wire }: Evidence): Promise<Offer> {
-    const offer = this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#desk.clock.wallMs())
-    await this.#kept?.write()
+    const offer = this.#wire?.publish(wire) ?? this.pool.offer(wire, this.#publisher.clock.wallMs())
+    await this.#evidence?.write()
     return offer
   }
 
-  /** Peers whose authority digest is ours: they believe all that we do. */
+  /** Counts peers with the same authority digest. */
   inAgreement(): number {
     const digest = authorityDigest(this.#authority.believed)
     const peers = this.#wire?.peers() ?? []
@@ -167,26 +163,26 @@ export class Station extends Life {
 
   /** Size of the fleet as seen from here. */
   census(): number {
-    return Math.round(this.pool.census(this.#desk.clock.wallMs()).nodes)
+    return Math.round(this.pool.census(this.#publisher.clock.wallMs()).nodes)
   }
 
-  /** Writes the census down for `propose`, once somebody has been counted. */
+  /** Saves a non-zero census for `propose`. */
   async keepCensus(): Promise<void> {
     const nodes = this.census()
-    if (nodes > 0) await writeCensus(this.#desk, nodes)
+    if (nodes > 0) await writeCensus(this.#publisher, nodes)
   }
 }
 
-/** What single keys said, from the file of this home into the pool. */
-export async function openKept(desk: Desk, pool: Pool, log: Log): Promise<EvidenceStore> {
-  const { disk, clock, places } = desk
+/** Loads the home's evidence file into the pool. */
+export async function openKept(publisher: Desk, pool: Pool, log: Log): Promise<EvidenceStore> {
+  const { disk, clock, places } = publisher
   const path = `${places.home}/evidence`
   return await EvidenceStore.open(disk, log, { path, pool, nowMs: clock.wallMs() })
 }
 
 /** Waits until `done` holds, looking twice a second; throws `late` when `withinMs` is over. */
 export async function waitUntil(
-  desk: Desk,
+  publisher: Desk,
   done: () => boolean,
   options: {
     readonly withinMs: number
@@ -194,10 +190,10 @@ export async function waitUntil(
     readonly late: () => OtaError
   }
 ): Promise<void> {
-  const endMs = desk.clock.steadyMs() + options.withinMs
+  const endMs = publisher.clock.steadyMs() + options.withinMs
   while (!done()) {
     options.signal.throwIfAborted()
-    if (desk.clock.steadyMs() >= endMs) throw options.late()
-    await sleep(desk.clock, 500, options.signal)
+    if (publisher.clock.steadyMs() >= endMs) throw options.late()
+    await sleep(publisher.clock, 500, options.signal)
   }
 }

@@ -6,7 +6,6 @@ import { curvesPlot, exposurePlot, linesMost, timesPlot } from './plots.ts'
 import { style } from './style.ts'
 import { endingWords, evidenceText, exposedWords, stageRows, whyLines } from './words.ts'
 
-/** What was played. */
 export interface Played {
   /** The fleet and the plan, a few words each. */
   readonly facts: readonly string[]
@@ -16,7 +15,7 @@ export interface Played {
   readonly summary: Summary
 }
 
-/** A page that needs nothing else: no script, no font, no picture from elsewhere. */
+/** Renders a rehearsal as a self-contained HTML page. */
 export function rehearsalPage({ facts, command, stories, summary }: Played): string {
   const [only] = stories
   const isOne = stories.length === 1 && only !== undefined
@@ -27,14 +26,14 @@ export function rehearsalPage({ facts, command, stories, summary }: Played): str
     `<title>${escape(title)}</title><style>${style}</style><main>`,
     `<h1>${escape(title)}</h1>`,
     `<p class="facts">${facts.map((fact) => `<span>${escape(fact)}</span>`).join(' ')}</p>`,
-    ...(isOne ? onePlay(only) : manyPlays(stories, summary)),
+    ...(isOne ? renderSingleRun(only) : renderRuns(stories, summary)),
     `<footer><p>Played, not real. The same seed gives the same story:</p>`,
     `<pre>${escape(command)}</pre></footer></main></html>`,
     ''
   ].join('\n')
 }
 
-function onePlay(story: Story): readonly string[] {
+function renderSingleRun(story: Story): readonly string[] {
   const { exposed, failed, upgraded, nodes } = story
   const [head = [], ...rows] = stageRows(story)
   return [
@@ -43,7 +42,7 @@ function onePlay(story: Story): readonly string[] {
       [String(failed), `${failed === 1 ? 'node' : 'nodes'} it failed on`],
       [String(upgraded), `of ${amount(nodes, 'node')} run it in the end`]
     ]),
-    ...whyLines(story).map((why) => `<p class="note">${escape(why)}</p>`),
+    ...whyLines(story).map((reason) => `<p class="note">${escape(reason)}</p>`),
     '<h2>Share of the fleet on the new release</h2>',
     curvesPlot([story]),
     '<p class="note">A dotted line: a stage opens.</p>',
@@ -55,7 +54,7 @@ function onePlay(story: Story): readonly string[] {
   ]
 }
 
-function manyPlays(stories: readonly Story[], summary: Summary): readonly string[] {
+function renderRuns(stories: readonly Story[], summary: Summary): readonly string[] {
   const { endings, exposedPpm, endedMs, failed, runs } = summary
   const halted = stories.filter(({ ending }) => ending === 'halted')
   const drawn = runs > linesMost ? `, the first ${linesMost} of ${runs}` : ''
@@ -87,7 +86,7 @@ function endingsWords({ runs, endings }: Summary): string {
   return `${most} of ${amount(runs, 'play')} ${first}${rest}`
 }
 
-/** Those there are, the most frequent first. */
+/** Lists the outcomes that occurred, most frequent first. */
 function endingsOf(endings: Summary['endings']): readonly (readonly [Ending, number])[] {
   const order: readonly Ending[] = ['halted', 'completed', 'stalled', 'unfinished']
   return order

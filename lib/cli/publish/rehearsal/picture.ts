@@ -1,3 +1,4 @@
+/** Terminal charts of rehearsal results. */
 import { PPM } from '../../../base/units.ts'
 import type { Point, Story } from '../../../sim/story.ts'
 import { formatDuration } from '../../frame/units.ts'
@@ -14,14 +15,14 @@ export function curvePicture({ curve, nodes, restedMs }: Story): readonly string
     const point = pointAt(curve, (restedMs * (i + 1)) / columns)
     return point === undefined ? 0 : point.upgraded / nodes
   })
-  const most = roundAbove(Math.max(...shares))
+  const max = roundAbove(Math.max(...shares))
   const lines = Array.from({ length: rows }, (_, row) => {
     const from = rows - 1 - row
     const cells = shares.map((share) => {
-      const eighths = Math.round(((share / most) * rows - from) * 8)
+      const eighths = Math.round(((share / max) * rows - from) * 8)
       return bars[Math.max(0, Math.min(8, eighths))] ?? ' '
     })
-    const label = row === 0 ? percent(most) : row === rows - 1 ? percent(0) : ''
+    const label = row === 0 ? percent(max) : row === rows - 1 ? percent(0) : ''
     return `${label.padStart(7)} |${cells.join('')}`.trimEnd()
   })
   const end = formatDuration(restedMs)
@@ -30,7 +31,7 @@ export function curvePicture({ curve, nodes, restedMs }: Story): readonly string
   return ['share of the fleet on the new release', ...lines, axis, under]
 }
 
-/** How far and how long many plays went, one bar per decile of the fleet or of the time. */
+/** Histograms of exposure and duration across runs. */
 export function spreadPicture(stories: readonly Story[]): readonly string[] {
   const halted = stories.filter(({ ending }) => ending === 'halted')
   const exposure = halted.map(({ exposed, nodes }) => exposed / nodes)
@@ -44,8 +45,8 @@ export function spreadPicture(stories: readonly Story[]): readonly string[] {
 
 function histogram(shares: readonly number[]): string {
   const counts = binned(shares)
-  const most = Math.max(...counts, 1)
-  return counts.map((count) => bars[count === 0 ? 0 : Math.ceil((8 * count) / most)]).join('')
+  const max = Math.max(...counts, 1)
+  return counts.map((count) => bars[count === 0 ? 0 : Math.ceil((8 * count) / max)]).join('')
 }
 
 /** The last point at or before a time. */

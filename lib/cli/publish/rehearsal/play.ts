@@ -4,20 +4,20 @@ import type { WorldOptions } from '../../../sim/options.ts'
 import type { Story } from '../../../sim/story.ts'
 import { World } from '../../../sim/world.ts'
 
-/** Fleets from here on are played in a thread of their own. */
+/** Fleets of this size run in a worker thread. */
 const largeNodes = 100_000
-/** A large fleet leaves much behind: cleared out seldomer it takes a tenth less time. */
+/** A larger young generation saves about 10 % in garbage collection. */
 const youngMb = 96
 
 export interface Play {
   readonly signal: AbortSignal
-  /** Told after each hour of the fleet: the time since the release, in ms. */
+  /** Called each simulated hour with the elapsed time. */
   readonly played: (forMs: number) => void
-  /** Nodes from which on a thread is worth its start; absent: 100,000. */
+  /** Overrides the worker threshold. */
   readonly largeNodes?: number
 }
 
-/** One play of a fleet, hour by hour, so that a person can stop it; null if one did. */
+/** Runs one simulation, yielding each simulated hour. Returns null if aborted. */
 export async function playOnce(options: WorldOptions, play: Play): Promise<Story | null> {
   const { signal, played } = play
   if (options.nodes >= (play.largeNodes ?? largeNodes)) {

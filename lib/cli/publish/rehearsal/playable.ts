@@ -4,20 +4,16 @@ import type { Policy } from '../../../records/authority/policy.ts'
 import type { FindRelease } from '../../../rollout/plan/file-who.ts'
 import { compilePlan } from '../../../rollout/plan/presets.ts'
 
-/** A plan as a fleet that exists only here can play it. */
 export interface Playable {
   readonly policy: Policy
-  /** What is taken as given, a few words each. */
+  /** Conditions assumed to be met. */
   readonly given: readonly string[]
 }
 
-/** A plan may name releases of a network nobody here follows: no node of the play needs them. */
+/** Resolves any release name; the simulation does not use them. */
 export const anyRelease: FindRelease = () => ({ id: alloc(32), order: { epoch: 0, seq: 0 } })
 
-/**
- * People agree at once here, it is always time, and every node is one that the release is for: who
- * waited for an auditor in a rehearsal would wait for ever.
- */
+/** Removes approvals, start and end times, and targeting, which would block a simulation. */
 export function playable(policy: Policy): Playable {
   const { plan, who, others, time, how, ext } = policy
   const anybody = compilePlan('short', { nodes: plan.nodes }).who

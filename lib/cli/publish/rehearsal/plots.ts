@@ -1,3 +1,4 @@
+/** SVG plots for the rehearsal report. */
 import { DAY, HOUR, MINUTE } from '../../../base/units.ts'
 import type { Story } from '../../../sim/story.ts'
 import { binned } from './bins.ts'
@@ -6,20 +7,17 @@ import { roundAbove } from './picture.ts'
 /** Lines and bars are drawn in a square of this side, which the page stretches. */
 const side = 1_000
 const steps = [5 * MINUTE, 15 * MINUTE, 30 * MINUTE, HOUR, 2 * HOUR, 3 * HOUR, 6 * HOUR, 12 * HOUR]
-const ticksMost = 6
-/** More lines make a blot that no browser likes. */
+const maxTicks = 6
+/** More lines are unreadable and slow to render. */
 export const linesMost = 200
 
-/** A word at an axis; `at` is its place from 0 to 1. */
+/** An axis label at a position from 0 to 1. */
 interface Tick {
   readonly at: number
   readonly text: string
 }
 
-/**
- * The share of the fleet on the new release: one line a play, coloured by how it ended. Of many
- * plays the first are drawn.
- */
+/** Plots adoption over time, one line per run, coloured by outcome. */
 export function curvesPlot(all: readonly Story[]): string {
   const stories = all.slice(0, linesMost)
   const longestMs = Math.max(...stories.map(({ restedMs }) => restedMs), HOUR)
@@ -52,7 +50,7 @@ function stagesPath({ moments }: Story, longestMs: number): string {
   return `<path class="stage" d="${lines.join('')}"/>`
 }
 
-/** How many plays reached which share of the fleet before they were halted. */
+/** Histogram of exposure at the halt. */
 export function exposurePlot(stories: readonly Story[]): string {
   const shares = stories.map(({ exposed, nodes }) => exposed / nodes)
   const top = roundAbove(Math.max(0, ...shares))
@@ -62,7 +60,7 @@ export function exposurePlot(stories: readonly Story[]): string {
   )
 }
 
-/** How many plays ended when. */
+/** Histogram of run durations. */
 export function timesPlot(stories: readonly Story[]): string {
   const longestMs = Math.max(...stories.map(({ endedMs }) => endedMs), HOUR)
   return histogram(
@@ -73,15 +71,15 @@ export function timesPlot(stories: readonly Story[]): string {
 
 function histogram(shares: readonly number[], across: readonly Tick[]): string {
   const counts = binned(shares)
-  const most = Math.max(...counts, 1)
+  const max = Math.max(...counts, 1)
   const wide = side / counts.length
   const bars = counts.map((count, i) => {
-    const top = y(count / most)
+    const top = y(count / max)
     return `<path class="bar" d="M${i * wide + 1} ${side}V${top}H${(i + 1) * wide - 1}V${side}Z"/>`
   })
   return plot(bars, across, [
     { at: 0, text: '0' },
-    { at: 1, text: String(most) }
+    { at: 1, text: String(max) }
   ])
 }
 
@@ -108,8 +106,8 @@ function shareTicks(top: number): readonly Tick[] {
 
 /** Round times in one unit, at most six beside the zero. */
 function timeTicks(longestMs: number): readonly Tick[] {
-  const days = Math.ceil(longestMs / DAY / ticksMost) * DAY
-  const stepMs = steps.find((step) => longestMs / step <= ticksMost) ?? days
+  const days = Math.ceil(longestMs / DAY / maxTicks) * DAY
+  const stepMs = steps.find((step) => longestMs / step <= maxTicks) ?? days
   const [unitMs, unit] = stepMs < HOUR ? [MINUTE, 'min'] : stepMs < DAY ? [HOUR, 'h'] : [DAY, 'd']
   return Array.from({ length: Math.floor(longestMs / stepMs) + 1 }, (_, i) => ({
     at: (i * stepMs) / longestMs,

@@ -1,4 +1,4 @@
-/** Colours that stay apart for who cannot tell red from green, by day and by night. */
+/** Report stylesheet, colour-blind safe in light and dark modes. */
 export const style = `
 :root{color-scheme:light dark;--text:#1c2024;--soft:#60646c;--line:#dfe1e6;--back:#fff;
 --halted:#c8400f;--completed:#0b68cb;--stalled:#7552c4;--unfinished:#80838d}

@@ -3,9 +3,9 @@ import type { WorldOptions } from '../../../sim/options.ts'
 import type { Story } from '../../../sim/story.ts'
 import { World } from '../../../sim/world.ts'
 
-/** Plays one large fleet, and says after each hour of it how far it is, in ms. */
+/** Worker that simulates a large fleet and reports progress each simulated hour. */
 const { given, say, end } = ownThread()
-// `play.ts` passes them, and both sides are compiled together
+// Cast: the options come from `run-simulation.ts`.
 const hours = new World(given as WorldOptions).play()
 for (;;) {
   const next = hours.next()

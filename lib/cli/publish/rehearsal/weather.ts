@@ -8,7 +8,7 @@ import type { Partition, ShadowFate } from '../../../sim/options.ts'
 import type { Flags } from '../../frame/flags.ts'
 import { formatShare, parseDuration, parseShare } from '../../frame/units.ts'
 
-/** What happens to a rehearsed fleet beside the release itself. */
+/** Faults injected into a simulated fleet. */
 export interface Weather {
   readonly effect: Effect
   readonly partition: Partition | null
@@ -18,7 +18,7 @@ export interface Weather {
   readonly shadows: ShadowFate | null
 }
 
-/** The flags of `rehearse` that say what goes wrong; `USAGE` with the flag and its form. */
+/** Parses the fault flags of `rehearse`. Throws `USAGE`. */
 export function readWeather(flags: Flags): Weather {
   return {
     effect: effectOf(flags.text('effect') ?? 'none'),
@@ -30,9 +30,8 @@ export function readWeather(flags: Flags): Weather {
   }
 }
 
-/** What happens to the fleet, a few words each. */
-export function weatherWords(weather: Weather): readonly string[] {
-  const { effect, partition, offlinePpm, lie, tiers, shadows } = weather
+export function weatherWords(faults: Weather): readonly string[] {
+  const { effect, partition, offlinePpm, lie, tiers, shadows } = faults
   const words = [`effect ${effectWord(effect)}`]
   if (partition !== null) words.push(`partition ${formatShare(partition.sharePpm)}`)
   if (offlinePpm > 0) words.push(`offline ${formatShare(offlinePpm)}`)
@@ -45,7 +44,7 @@ export function weatherWords(weather: Weather): readonly string[] {
   return words
 }
 
-/** The same in one word, as it is shown. */
+/** Formats an effect in `--effect` syntax. */
 export function effectWord(effect: Effect): string {
   switch (effect.tag) {
     case 'none':
@@ -62,30 +61,30 @@ export function effectWord(effect: Effect): string {
 }
 
 /** `none`, `crash=` how often, `latency=+` how much later, `restart=+` how many more fail. */
-function effectOf(word: string): Effect {
-  if (word === 'none') return { tag: 'none' }
-  const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(word) ?? []
+function effectOf(arg: string): Effect {
+  if (arg === 'none') return { tag: 'none' }
+  const [, factor, part] = /^crash=(\d+(?:\.\d+)?)x(?:@([1-8]))?$/.exec(arg) ?? []
   const times = Number(factor ?? NaN)
   if (times > 0 && times <= PPM) {
     return part === undefined
       ? { tag: 'crash', times }
       : { tag: 'crash', times, group: Number(part) }
   }
-  const percent = Number(/^latency=\+(\d+(?:\.\d+)?)%$/.exec(word)?.[1] ?? NaN)
+  const percent = Number(/^latency=\+(\d+(?:\.\d+)?)%$/.exec(arg)?.[1] ?? NaN)
   if (percent > 0 && percent <= 10_000) return { tag: 'latency', percent }
-  const added = /^restart=\+(.+)$/.exec(word)?.[1]
+  const added = /^restart=\+(.+)$/.exec(arg)?.[1]
   if (added !== undefined) return { tag: 'restart', addPpm: parseShare(added, '--effect') }
   const forms =
     'none, a factor like crash=5x, more time like latency=+20%, ' +
     'or what a start alone adds like restart=+1%'
-  throw new OtaError('USAGE', `--effect is ${forms}, got "${word}"`)
+  throw new OtaError('USAGE', `--effect is ${forms}, got "${arg}"`)
 }
 
-function partitionOf(word: string | null): Partition | null {
-  if (word === null) return null
-  const [, share, from, time] = /^([^@]+)@(\w+)\+(\w+)$/.exec(word) ?? []
+function partitionOf(arg: string | null): Partition | null {
+  if (arg === null) return null
+  const [, share, from, time] = /^([^@]+)@(\w+)\+(\w+)$/.exec(arg) ?? []
   if (share === undefined || from === undefined || time === undefined) {
-    throw new OtaError('USAGE', `--partition is like 30%@2h+6h, got "${word}"`)
+    throw new OtaError('USAGE', `--partition is like 30%@2h+6h, got "${arg}"`)
   }
   const sharePpm = parseShare(share, '--partition')
   return {
@@ -96,11 +95,11 @@ function partitionOf(word: string | null): Partition | null {
 }
 
 /** `30%,10%`: how much of the fleet is declared normal, and critical. */
-function tiersOf(word: string | null): Tiers {
-  const shares = (word ?? '0,0').split(',').map((one) => parseShare(one, '--tiers'))
+function tiersOf(arg: string | null): Tiers {
+  const shares = (arg ?? '0,0').split(',').map((item) => parseShare(item, '--tiers'))
   const [normal = 0, critical = 0, ...more] = shares
   if (shares.length !== 2 || more.length > 0 || normal + critical > PPM) {
-    throw new OtaError('USAGE', `--tiers are two shares, normal and critical, got "${word}"`, {
+    throw new OtaError('USAGE', `--tiers are two shares, normal and critical, got "${arg}"`, {
       hint: 'write them like 30%,10%'
     })
   }
@@ -109,24 +108,24 @@ function tiersOf(word: string | null): Tiers {
 
 const liesKnown = ['failed', 'ok', 'controls', 'silent', 'lost'] as const
 
-function lieOf(word: string | null): Lie | null {
-  if (word === null) return null
-  const [share = '', said = 'failed'] = word.split(':')
-  const how = liesKnown.find((one) => one === said)
+function lieOf(arg: string | null): Lie | null {
+  if (arg === null) return null
+  const [share = '', mode = 'failed'] = arg.split(':')
+  const how = liesKnown.find((item) => item === mode)
   if (how === undefined) {
-    throw new OtaError('USAGE', `--liars is a share and what they say, got "${word}"`, {
+    throw new OtaError('USAGE', `--liars is a share and what they say, got "${arg}"`, {
       hint: `write it like 2%:${liesKnown.join(' or 2%:')}`
     })
   }
   return { sharePpm: parseShare(share, '--liars'), how }
 }
 
-function shadowsOf(word: string | null): ShadowFate | null {
-  if (word === null) return null
-  const [share = '', said = 'failed'] = word.split(':')
-  const how = (['failed', 'unable'] as const).find((one) => one === said)
+function shadowsOf(arg: string | null): ShadowFate | null {
+  if (arg === null) return null
+  const [share = '', mode = 'failed'] = arg.split(':')
+  const how = (['failed', 'unable'] as const).find((item) => item === mode)
   if (how === undefined) {
-    throw new OtaError('USAGE', `--shadows is a share, then :failed or :unable, got "${word}"`)
+    throw new OtaError('USAGE', `--shadows is a share, then :failed or :unable, got "${arg}"`)
   }
   return { sharePpm: parseShare(share, '--shadows'), how }
 }

@@ -1,3 +1,4 @@
+/** Formats rehearsal results as text. */
 import { PPM } from '../../../base/units.ts'
 import type { Effect } from '../../../sim/fate.ts'
 import type { Moment, Story } from '../../../sim/story.ts'
@@ -17,20 +18,20 @@ export function exposedWords({ exposed, nodes }: Story): string {
   return formatShare(Math.round((exposed * PPM) / nodes))
 }
 
-/** How one play ended, and what it cost, in a sentence. */
+/** Summarises one run. */
 export function storyLine(story: Story): string {
   const { seed, exposed, failed } = story
   const nodes = `${exposedWords(story)} exposed (${amount(exposed, 'node')})`
   return `seed ${seed}: ${endingWords(story)}: ${nodes}, ${amount(failed, 'failure')}`
 }
 
-/** What is left when nothing moves any more. */
+/** Describes the final state. */
 export function restLine({ ending, upgraded, nodes }: Story): string {
   const rest = `${upgraded} of ${amount(nodes, 'node')} run the new release`
   return ending === 'halted' ? `after the take-back ${rest}` : `at the end ${rest}`
 }
 
-/** What a rollout that neither halted nor completed waited for, and who lets it go on. */
+/** Explains why a rollout did not finish and how to continue. */
 export function whyLines(story: Story): readonly string[] {
   const { ending } = story
   if (ending === 'halted' || ending === 'completed') return []
@@ -46,7 +47,7 @@ export function stallLines(stories: readonly Story[]): readonly string[] {
   const counts = new Map<string, number>()
   for (const story of stories) {
     if (story.ending !== 'stalled') continue
-    // numbers differ from play to play, and the reason does not
+    // Group reasons that differ only in numbers.
     for (const reason of lastReasons(story)) {
       const kind = reason.replaceAll(/\d+/g, 'n')
       counts.set(kind, (counts.get(kind) ?? 0) + 1)
@@ -60,7 +61,7 @@ function lastReasons({ moments }: Story): readonly string[] {
   return moments.findLast(({ reasons }) => reasons.length > 0)?.reasons ?? []
 }
 
-/** What E is, for who reads a table of stages. */
+/** Legend for the E column. */
 export const evidenceText =
   'E: how strongly the reports say that it is worse than tolerated; 10 holds, 100 halts'
 
@@ -88,7 +89,6 @@ export function stageRows({ moments }: Story): readonly (readonly string[])[] {
   return [[...head, 'controls failed', 'E', 'then'], ...rows]
 }
 
-/** What many plays have in common. */
 export function summaryLines({ runs, endings, exposedPpm, endedMs }: Summary, effect: Effect) {
   const { halted, completed, stalled, unfinished } = endings
   const counts = `${halted} halted, ${completed} completed, ${stalled} stalled`

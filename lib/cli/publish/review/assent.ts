@@ -5,7 +5,7 @@ import type { Output } from '../../frame/output.ts'
 import { amount, escapeText, formatTime } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
-/** What others than the signers must say before nodes install it, in words. */
+/** Describes the shadow runs, votes and endorsement a release requires. */
 export function assentLines(out: Output, { policy, head }: Release): readonly string[] {
   return [shadowLine(policy), ...voteLines({ policy, head }), ...endorseLines(out, policy.ext)]
 }

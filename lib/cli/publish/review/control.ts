@@ -8,25 +8,25 @@ import { amount, escapeText, formatTime } from '../../frame/text.ts'
 import { formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
 
-const SAYS: Readonly<Record<Control['action'], string>> = {
+const EFFECTS: Readonly<Record<Control['action'], string>> = {
   pause: 'nobody starts it and no stage moves while this stands; a quorum resume lifts it',
   abort: 'it ends for good, and nodes take it back, spread over ten minutes',
   resume: 'it goes on; what is lifted stays lifted',
   widen: 'waiting is skipped; the first bake, a halt and the signed plan are not'
 }
 
-/** A control with every bound it sets, for who is about to sign it. */
-export function controlLines(out: Output, control: Control, believed: Believed | null): string[] {
+/** Formats a control statement for review. */
+export function controlLines(out: Output, control: Control, trustState: Believed | null): string[] {
   const { action, head, reason, exclude, lifts } = control
   const lines = [
-    `${action} of ${releaseText(out, control.release, believed)}`,
-    `  ${SAYS[action]}`,
+    `${action} of ${releaseText(out, control.release, trustState)}`,
+    `  ${EFFECTS[action]}`,
     `  issued ${formatTime(head.issuedMs)} under trust ${head.trustVersion}`,
     `  resume number ${control.resume}${action === 'resume' ? ', a new one' : ', the one in force'}`
   ]
-  lines.push(...floorLines(out, control, believed))
-  if (action === 'widen') lines.push(`  to stage ${stageText(control, believed)}`)
-  for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, believed)}`)
+  lines.push(...floorLines(out, control, trustState))
+  if (action === 'widen') lines.push(`  to stage ${stageText(control, trustState)}`)
+  for (const id of lifts) lines.push(`  lifts ${liftedText(out, id, trustState)}`)
   if (action === 'resume' && lifts.length === 0) lines.push('  lifts nothing: goes on after a halt')
   if (exclude.length > 0) {
     const keys = exclude.map((key) => out.id(key)).join(' ')
@@ -48,29 +48,29 @@ export function revokeLines(out: Output, { invite, slots, head, ext }: Revoke): 
 }
 
 /** `release cque4cxk  stable epoch 1 seq 4 "1.2.0"`, as far as this home knows it. */
-function releaseText(out: Output, id: Bytes, believed: Believed | null): string {
-  const known = believed === null ? null : releaseOf(believed, id)
+function releaseText(out: Output, id: Bytes, trustState: Believed | null): string {
+  const known = trustState === null ? null : releaseOf(trustState, id)
   if (known === null) return `release ${out.id(id)}, which is not here`
   const { channel, epoch, seq, label } = known.body
   return `release ${out.id(id)}  ${channel} epoch ${epoch} seq ${seq} "${escapeText(label)}"`
 }
 
-function floorLines(out: Output, { floor }: Control, believed: Believed | null): string[] {
+function floorLines(out: Output, { floor }: Control, trustState: Believed | null): string[] {
   if (floor.tag === 'self') return ['  floor: no node goes below the release it names']
   if (floor.tag === 'none') return []
-  return [`  floor: no node goes below ${releaseText(out, floor.id, believed)}`]
+  return [`  floor: no node goes below ${releaseText(out, floor.id, trustState)}`]
 }
 
 /** Stages count from 1, in the field as in `watch`. */
-function stageText({ release, stage }: Control, believed: Believed | null): string {
-  const plan = (believed === null ? null : releaseOf(believed, release))?.body.policy.plan
+function stageText({ release, stage }: Control, trustState: Believed | null): string {
+  const plan = (trustState === null ? null : releaseOf(trustState, release))?.body.policy.plan
   const share = plan?.stages[stage - 1]?.sharePpm
   if (plan === undefined || share === undefined) return `${stage}, whose plan is not here`
   return `${stage} of ${plan.stages.length}: ${formatShare(share)} of the fleet`
 }
 
-function liftedText(out: Output, id: Bytes, believed: Believed | null): string {
-  const held = believed?.held.get(toHex(id))?.any
+function liftedText(out: Output, id: Bytes, trustState: Believed | null): string {
+  const held = trustState?.held.get(toHex(id))?.any
   if (held?.tag === 'control') {
     const { action, reason } = held.known.body
     return `${action} ${out.id(id)}${reason === '' ? '' : ` "${escapeText(reason)}"`}`

@@ -6,10 +6,7 @@ import { amount, escapeText, formatTime } from '../../frame/text.ts'
 import { formatDuration, formatShare } from '../../frame/units.ts'
 import { extLines } from './trust.ts'
 
-/**
- * A word on an era with all it brings about, for who is about to sign it. Throws `ERA_TOO_SOON` for
- * a date that no node would follow.
- */
+/** Formats an era statement for review. Throws `ERA_TOO_SOON` for a date nodes would reject. */
 export function eraLines(era: Era): string[] {
   const { action, name, seq, bit, noticeMs, thresholdPpm, censuses, head } = era
   if (action === 'date' && isTooSoon(era)) {
@@ -50,7 +47,7 @@ export function eraRow(plan: EraPlan, { share }: Readiness, nowMs: number): read
   return [escapeText(plan.name), standText(plan, nowMs), heard, need]
 }
 
-/** The same for a program. */
+/** An era for `--json`. */
 export function eraData(plan: EraPlan, { share, ready, inRow }: Readiness, nowMs: number) {
   const { name, bit, seq, stand, date, thresholdPpm, censuses, onShort } = plan
   return {

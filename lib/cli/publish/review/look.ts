@@ -25,17 +25,16 @@ export interface Looked {
   readonly sentence: string
 }
 
-/** A draft, and what this home knows to judge it by. */
 export interface Looking {
   readonly desk: Desk
   readonly draft: Draft
   /** Null: this home follows no network. */
   readonly believed: Believed | null
-  /** Whose keys count; null: nobody here can say. */
+  /** Null if the trust is unknown. */
   readonly trust: Trust | null
 }
 
-interface Shown {
+interface RenderedReview {
   readonly data: Looked['data']
   readonly lines: readonly string[]
   readonly secrets?: readonly SuspectedSecret[]
@@ -47,18 +46,18 @@ interface Shown {
  * signed and nothing else, and what it changes. Throws `BUILD_MISMATCH` for a `--build` that gives
  * another tree, `UNSUPPORTED` for what this version cannot show.
  */
-export async function lookAt(context: Context, looking: Looking): Promise<Looked> {
+export async function lookAt(context: Context, input: Looking): Promise<Looked> {
   const { out } = context
-  const { draft, trust } = looking
+  const { draft, trust } = input
   const builds = await buildsOf(context)
   if (builds.length > 0 && draft.body.tag !== 'release') {
     throw new OtaError('USAGE', `--build goes with a release, this is ${nameOf(draft)}`)
   }
-  const { data, lines, sentence, secrets = [] } = await shown(context, looking, builds)
+  const { data, lines, sentence, secrets = [] } = await render(context, input, builds)
   const unknown =
     trust === null ? ['trust unknown here: nobody can say whose signatures count'] : []
   out.result('review', data, [...lines, ...(isFirstTrust(draft) ? [] : unknown)])
-  if (trust !== null && !looking.believed?.trust && !isFirstTrust(draft)) {
+  if (trust !== null && !input.believed?.trust && !isFirstTrust(draft)) {
     const what = `trust ${trust.version}, which was signed here`
     out.note(`judged by ${what}: whether it is in force is not known on this machine`)
   }
@@ -66,16 +65,16 @@ export async function lookAt(context: Context, looking: Looking): Promise<Looked
   return { data, sentence }
 }
 
-/** T1 says itself who signs it. */
+/** The first trust lists its own signers. */
 function isFirstTrust({ body }: Draft): boolean {
   return body.tag === 'trust' && body.trust.version === 1
 }
 
-async function shown(
+async function render(
   context: Context,
-  { desk, draft, believed, trust }: Looking,
+  { desk: publisher, draft, believed: trustState, trust }: Looking,
   builds: readonly OwnBuild[]
-): Promise<Shown> {
+): Promise<RenderedReview> {
   const { out } = context
   const { body } = draft
   const name = escapeText((body.tag === 'trust' ? body.trust : trust)?.name ?? 'an unknown network')
@@ -83,8 +82,8 @@ async function shown(
     case 'release': {
       const { release } = body
       const remember = !context.dryRun
-      const options = { believed, trust, builds, here: thisPlatform(), remember }
-      const review = await reviewRelease(desk, release, options)
+      const options = { believed: trustState, trust, builds, here: thisPlatform(), remember }
+      const review = await reviewRelease(publisher, release, options)
       const files = release.artifacts.reduce((sum, { entries }) => sum + entries, 0)
       const what = `release ${out.id(draft.id)} of ${name}, ${amount(files, 'file')}`
       return {
@@ -95,13 +94,13 @@ async function shown(
       }
     }
     case 'trust':
-      return showTrust(context, draft, body.trust, believed?.trust?.body ?? trust)
+      return showTrust(context, draft, body.trust, trustState?.trust?.body ?? trust)
     case 'control': {
       const { action, release, reason, resume, stage, lifts, exclude } = body.control
       const more = { stage, lifts, exclude, trust: body.control.head.trustId }
       return {
         data: { control: draft.id, action, release, reason, resume, ...more },
-        lines: controlLines(out, body.control, believed),
+        lines: controlLines(out, body.control, trustState),
         sentence: `${action} of release ${out.id(release)} of ${name}`
       }
     }
@@ -126,7 +125,7 @@ async function shown(
   }
 }
 
-function showTrust({ out }: Context, draft: Draft, next: Trust, before: Trust | null): Shown {
+function showTrust({ out }: Context, draft: Draft, next: Trust, before: Trust | null): RenderedReview {
   const moved = before === null ? {} : movedKeys(before, next)
   const { version, epoch, expiresMs } = next
   const changes =
@@ -152,12 +151,12 @@ async function buildsOf(context: Context): Promise<readonly OwnBuild[]> {
   if (exclude.length > 0 && words.length === 0) {
     throw new OtaError('USAGE', '--exclude applies to --build; to change the release, pack again')
   }
-  const desk = deskOf(context)
-  const builds = words.map(async (word) => {
-    const named = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(word)
-    const name = named?.[2] ?? word
+  const publisher = deskOf(context)
+  const builds = words.map(async (arg) => {
+    const named = /^([a-z0-9]+-[a-z0-9]+)=(.+)$/.exec(arg)
+    const name = named?.[2] ?? arg
     return {
-      folder: await treeAt(context, desk, name),
+      folder: await treeAt(context, publisher, name),
       name,
       platform: named?.[1] ?? platform,
       exclude

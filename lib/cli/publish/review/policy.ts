@@ -9,10 +9,7 @@ const units: readonly (readonly [number, string])[] = [
   [SECOND, 's']
 ]
 
-/**
- * A changed value of a policy as a plan file has it: what is signed are milliseconds and parts per
- * million, and nobody vouches for those by reading them. Nothing is rounded.
- */
+/** Converts a policy change from milliseconds and ppm to plan-file units, without rounding. */
 export function readable({ path, from, to }: Difference): Difference {
   const [, name = path, unit = ''] = /^(.*?)(AtMs|Ms|Ppm)$/.exec(path) ?? []
   const read =

@@ -1,3 +1,4 @@
+/** Formats a release review as text and JSON. */
 import type { Bytes } from '../../../base/bytes.ts'
 import { unknownInPolicy } from '../../../records/authority/body.ts'
 import type { Artifact, Release } from '../../../records/authority/release.ts'
@@ -31,7 +32,6 @@ export function headLine(out: Output, id: Bytes, release: Release): string {
   ].join('  ')
 }
 
-/** Everything of a release, one fact per line, for who is about to sign it. */
 export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): string[] {
   const { release } = review
   const built = review.artifacts.filter(({ ownBuild }) => ownBuild !== null)
@@ -59,7 +59,6 @@ export function releaseLines(out: Output, draft: Draft, review: ReleaseReview): 
   return [...lines, ...extLines([...release.ext, ...unknownInPolicy(release.policy.ext)])]
 }
 
-/** What a program reads of it with `--json`. */
 export function releaseData(draft: Draft, review: ReleaseReview) {
   const { release, last } = review
   const own = review.artifacts.find(({ ownBuild }) => ownBuild !== null)
@@ -185,7 +184,7 @@ function headOf(out: Output, artifact: Artifact): string {
   return `${escapeText(name)}  ${ids}${patches}  ${size}`
 }
 
-/** Patches are not built again by who signs: whatever they hold, the tree digest decides. */
+/** Signers need not rebuild patches: nodes verify the result against the tree digest. */
 function patchLines(out: Output, { artifact, downloads }: ArtifactReview): string[] {
   const { patch } = artifact
   if (patch === null) return ['no patches: nodes fetch what they lack of the core']
@@ -195,7 +194,7 @@ function patchLines(out: Output, { artifact, downloads }: ArtifactReview): strin
   return [...lines, ...downloadLines(out, artifact, downloads).map((line) => `  ${line}`)]
 }
 
-/** What runs, what it asks for, and what happens to the state: the tree digest signs this. */
+/** Summarises `ota.json`, which the tree digest covers. */
 function otaLines(otaJson: OtaJson): string[] {
   const { start, state, network, listen, env, requires } = otaJson
   const hooks = hooksOf(otaJson).map(escapeText).join(', ') || 'none'
@@ -218,7 +217,7 @@ function otaLines(otaJson: OtaJson): string[] {
   return lines
 }
 
-/** Old and new value of each parameter that changes, and what starts anew for them. */
+/** Lists parameter changes and the restart they cause. */
 function paramsLines(out: Output, { named, changes, restart }: ParamsReview): string[] {
   if (!named) return ['parameters none named: nodes keep theirs, new ones take the defaults']
   if (changes.length === 0) return ['parameters as in the last release']

@@ -1,3 +1,4 @@
+/** Formats a release's source and build recipe as text and JSON. */
 import { toHex } from '../../../base/bytes.ts'
 import type { Source } from '../../../records/authority/release.ts'
 import type { Recipe } from '../../../records/recipe.ts'
@@ -6,7 +7,6 @@ import { amount, escapeText } from '../../frame/text.ts'
 
 const DEPENDENCIES_SHOWN = 24
 
-/** The source of a release for who is about to sign it: what is built, with what, and how. */
 export function sourceLines(out: Output, source: Source, recipe: Recipe | null): string[] {
   const lines = [
     `source commit ${escapeText(source.commit)}  core ${out.id(source.core.key)}`,
@@ -17,7 +17,7 @@ export function sourceLines(out: Output, source: Source, recipe: Recipe | null):
   return [...lines, '  recipe not here to be listed: ota-publish pack --git REPO --tag T shows it']
 }
 
-/** What runs, and everything it may use; `long`: all of it. */
+/** `long` lists every dependency. */
 export function recipeLines(recipe: Recipe, long: boolean): string[] {
   const { steps, env, dependencies, out } = recipe
   const variables = [...env].map(([name, value]) => `${name}=${escapeText(value)}`)
@@ -35,7 +35,6 @@ export function recipeLines(recipe: Recipe, long: boolean): string[] {
   ]
 }
 
-/** What was signed, as a machine reads it. */
 export function sourceData(source: Source) {
   return {
     commit: source.commit,
@@ -48,7 +47,6 @@ export function sourceData(source: Source) {
   }
 }
 
-/** How it is built, as a machine reads it. */
 export function recipeData({ steps, dependencies, out }: Recipe) {
   return {
     steps: steps.map((argv) => [...argv]),

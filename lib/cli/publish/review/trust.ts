@@ -1,3 +1,4 @@
+/** Formats a trust and its changes for review. */
 import { equal, toHex } from '../../../base/bytes.ts'
 import { ROLE, type Member, type Role } from '../../../records/authority/roles.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
@@ -11,7 +12,6 @@ export function roleName(role: number): string {
   return found?.[0] ?? `role ${role}`
 }
 
-/** All of a trust, role by role: what its signers vouch for. */
 export function trustLines(out: Output, trust: Trust): string[] {
   const rows = trust.roles.map(({ role, threshold, members }) => {
     const labels = members.map((member) => memberText(out, member)).toSorted()
@@ -31,14 +31,13 @@ export function trustLines(out: Output, trust: Trust): string[] {
   ]
 }
 
-/** What a trust changes: who comes, who goes, thresholds, feeds, epoch, who may join. */
 export function trustChanges(out: Output, before: Trust, next: Trust): string[] {
   const lines = [...memberChanges(out, before, next), ...thresholdChanges(before, next)]
   for (const feed of next.feeds) {
-    if (!before.feeds.some((one) => equal(one, feed))) lines.push(`  + feed ${out.id(feed)}`)
+    if (!before.feeds.some((other) => equal(other, feed))) lines.push(`  + feed ${out.id(feed)}`)
   }
   for (const feed of before.feeds) {
-    if (!next.feeds.some((one) => equal(one, feed))) lines.push(`  - feed ${out.id(feed)}`)
+    if (!next.feeds.some((other) => equal(other, feed))) lines.push(`  - feed ${out.id(feed)}`)
   }
   const was = (what: string, now: string | number, old: string | number): void => {
     if (now !== old) lines.push(`  ~ ${what} ${now}, was ${old}`)
@@ -63,7 +62,7 @@ export function trustChanges(out: Output, before: Trust, next: Trust): string[] 
   return lines.length === 0 ? ['  nothing changes but the dates'] : lines
 }
 
-/** Fields of a later version: below 128 no node of today acts on what carries one. */
+/** Lists unknown extensions. Tags below 128 are critical and make current nodes hold. */
 export function extLines(ext: readonly Ext[]): string[] {
   return ext.map(({ tag, bytes }) => {
     const meaning = tag < 128 ? 'critical, nodes of today hold' : 'nodes of today ignore it'
@@ -72,18 +71,18 @@ export function extLines(ext: readonly Ext[]): string[] {
 }
 
 function memberChanges(out: Output, before: Trust, next: Trust): string[] {
-  const [old, now] = [parts(before), parts(next)]
-  const text = ([, { role, member }]: [string, Part]): string =>
+  const [old, now] = [assignments(before), assignments(next)]
+  const text = ([, { role, member }]: [string, Assignment]): string =>
     `${roleName(role)}=${memberText(out, member)}`
-  const come = [...now].filter(([id]) => !old.has(id)).map((part) => `  + ${text(part)}`)
-  const go = [...old].filter(([id]) => !now.has(id)).map((part) => `  - ${text(part)}`)
-  return [...come, ...go]
+  const added = [...now].filter(([id]) => !old.has(id)).map((part) => `  + ${text(part)}`)
+  const removed = [...old].filter(([id]) => !now.has(id)).map((part) => `  - ${text(part)}`)
+  return [...added, ...removed]
 }
 
 function thresholdChanges(before: Trust, next: Trust): string[] {
   const roles = new Map(before.roles.map((role) => [role.role, role]))
   const changed = next.roles.filter((role) => need(roles.get(role.role)) !== need(role))
-  const gone = before.roles.filter(({ role }) => !next.roles.some((one) => one.role === role))
+  const gone = before.roles.filter(({ role }) => !next.roles.some((other) => other.role === role))
   return [
     ...changed.map((role) => {
       return `  ~ ${roleName(role.role)} needs ${need(role)}, was ${need(roles.get(role.role))}`
@@ -100,16 +99,16 @@ function need(role: Role | undefined): string {
   return role === undefined ? 'nobody' : `${role.threshold} of ${role.members.length}`
 }
 
-interface Part {
+interface Assignment {
   readonly role: number
   readonly member: Member
 }
 
-/** Every key in every role; an anchor or an organisation that changes makes another part of it. */
-function parts({ roles }: Trust): Map<string, Part> {
+/** Indexes role members. A changed anchor or organisation counts as a different member. */
+function assignments({ roles }: Trust): Map<string, Assignment> {
   return new Map(
     roles.flatMap(({ role, members }) =>
-      members.map((member): [string, Part] => {
+      members.map((member): [string, Assignment] => {
         const { key, draw, organisation } = member
         const anchor = draw === null ? '' : `${toHex(draw.root)} ${draw.first}`
         return [`${role} ${toHex(key)} ${anchor} ${organisation ?? ''}`, { role, member }]

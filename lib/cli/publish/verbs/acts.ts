@@ -13,7 +13,7 @@ import type { Value } from '../../frame/output.ts'
 import { escapeText } from '../../frame/text.ts'
 import { formatDuration } from '../../frame/units.ts'
 
-/** Something one key said alone, as `log` and `show` show it. */
+/** Single-key evidence as displayed by `log` and `show`. */
 export interface ActView {
   readonly id: Bytes
   readonly type: 'brake' | 'attest' | 'beacon' | 'endorse'
@@ -29,28 +29,27 @@ export interface ActView {
   readonly facts: { readonly [name: string]: Value }
 }
 
-/** What single keys said, of what this home keeps. */
 export function actsOf(
-  believed: Believed,
-  kept: readonly Kept[],
+  trustState: Believed,
+  stored: readonly Kept[],
   nowMs: number
 ): readonly ActView[] {
-  // beside statements a pool keeps marks of its own, of one byte
-  return kept
+  // Skip the pool's one-byte markers.
+  return stored
     .filter(({ wire }) => wire.byteLength > 1)
-    .flatMap((one) => viewOf(believed, one, nowMs) ?? [])
+    .flatMap((one) => viewOf(trustState, one, nowMs) ?? [])
 }
 
-function viewOf(believed: Believed, { wire, receivedMs }: Kept, nowMs: number): ActView | null {
-  const evidence = decodeEvidence(wire, believed.network)
+function viewOf(trustState: Believed, { wire, receivedMs }: Kept, nowMs: number): ActView | null {
+  const evidence = decodeEvidence(wire, trustState.network)
   const { body, signer, tsS, subject } = evidence
   const common = {
     id: evidenceId(evidence),
     key: signer,
-    label: labelsOf(believed, [signer])[0] ?? toShortName(signer),
+    label: labelsOf(trustState, [signer])[0] ?? toShortName(signer),
     issued: tsS * SECOND
   }
-  const about = releaseOf(believed, subject)
+  const about = releaseOf(trustState, subject)
   const what = about === null ? 'a release not here' : `release ${toShortName(about.id)}`
   switch (body.tag) {
     case 'brake': {
@@ -58,7 +57,7 @@ function viewOf(believed: Believed, { wire, receivedMs }: Kept, nowMs: number): 
       const lastsMs = Math.min(evidence.ttlS === 0 ? 24 * HOUR : evidence.ttlS * SECOND, 24 * HOUR)
       const untilMs = receivedMs + lastsMs
       const isOver = nowMs >= untilMs
-      const standing = isLifted(believed, common.id) ? 'lifted' : isOver ? 'over' : 'live'
+      const standing = isLifted(trustState, common.id) ? 'lifted' : isOver ? 'over' : 'live'
       const left = standing === 'live' ? `, ${formatDuration(untilMs - nowMs)} left` : ''
       const text = `${what}  ${reason}: "${escapeText(note)}"${left}`
       const facts = {
@@ -71,7 +70,7 @@ function viewOf(believed: Believed, { wire, receivedMs }: Kept, nowMs: number): 
       return { ...common, type: 'brake', standing, text, facts }
     }
     case 'attest':
-      return { ...common, type: 'attest', ...attestWords(believed, evidence, what) }
+      return { ...common, type: 'attest', ...describeAttestation(trustState, evidence, what) }
     case 'beacon': {
       const { trustVersion, trustId, digest } = body.beacon
       const text = `trust ${trustVersion}  digest ${toShortName(digest)}  number ${evidence.seq}`
@@ -92,20 +91,20 @@ function viewOf(believed: Believed, { wire, receivedMs }: Kept, nowMs: number): 
     case 'census':
     case 'verdict':
     case 'vote':
-      // nodes say these, and no home keeps them
+      // Publishers do not store node evidence.
       return null
     default:
       return unreachable(body)
   }
 }
 
-function attestWords(believed: Believed, evidence: Evidence, what: string) {
+function describeAttestation(trustState: Believed, evidence: Evidence, what: string) {
   const { body, subject, stage } = evidence
   const treeDigest = body.tag === 'attest' ? body.attest.treeDigest : evidence.subject
-  const release = releaseOf(believed, subject)
+  const release = releaseOf(trustState, subject)
   const artifact = release?.body.artifacts[stage]
   const isEqual = artifact !== undefined && equal(artifact.treeDigest, treeDigest)
-  const isOver = isLifted(believed, evidenceId(evidence))
+  const isOver = isLifted(trustState, evidenceId(evidence))
   const standing = isOver ? 'lifted' : isEqual ? 'equal' : 'DISPUTE'
   const platform = artifact === undefined ? `artifact ${stage}` : escapeText(artifact.platform)
   const text = `${what} for ${platform}  built ${toShortName(treeDigest)}`

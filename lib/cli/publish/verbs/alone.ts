@@ -35,62 +35,62 @@ const SETTLE_MS = 2_000
 /** `brake`: one key stops a rollout where it is, at once and for a day at most. */
 export async function brake(context: Context): Promise<Outcome> {
   const { out, flags } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const release = await findReleased(context, desk, authority, context.args[0] ?? '')
-  const { believed } = authority
-  const trust = currentTrust(believed).body
-  const wish = { ...parseReason(flags.need('reason')), forMs: flags.duration('for') ?? DAY }
-  checkBrakeTime(wish.forMs)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
+  const { believed: trustState } = authority
+  const trust = currentTrust(trustState).body
+  const request = { ...parseReason(flags.need('reason')), forMs: flags.duration('for') ?? DAY }
+  checkBrakeTime(request.forMs)
   const how = reachOf(context)
-  const actor = await actorOf(context, desk, trust, 'brake')
+  const actor = await actorOf(context, publisher, trust, 'brake')
   const { label } = actor
-  const { network } = believed
-  const nowMs = desk.clock.wallMs()
-  refuseBrake(await readActed(desk, label), { network, release, nowMs })
+  const { network } = trustState
+  const nowMs = publisher.clock.wallMs()
+  refuseBrake(await readActed(publisher, label), { network, release, nowMs })
   const need = needOf(trust, 'brake')
-  const forText = formatDuration(wish.forMs)
+  const forText = formatDuration(request.forMs)
   const data = {
     release: release.id,
     key: label,
-    reason: wish.reason,
-    note: wish.note,
-    forMs: wish.forMs,
+    reason: request.reason,
+    note: request.note,
+    forMs: request.forMs,
     need
   }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
   await demandYes(context, `you brake ${what} for ${forText}, on every node. go on?`)
-  const key = await openActor(context, desk, actor)
-  const said = await sayAs(context, desk, authority, {
+  const key = await openActor(context, publisher, actor)
+  const published = await sayAs(context, publisher, authority, {
     key,
     how,
     feeds: false,
     sign: async () =>
-      await signBrake(desk, believed, { release, wish }, { key, nowMs: desk.clock.wallMs() })
+      await signBrake(publisher, trustState, { release, wish: request }, { key, nowMs: publisher.clock.wallMs() })
   })
-  const { id, peers } = said
+  const { id, peers } = published
   const alone = need === 1 ? '' : `; it acts once ${need} brake keys say so`
   const text = `brake ${out.id(id)} by ${label}: ${what} stands still for ${forText}${alone}`
   out.result('brake', { ...data, brake: id, peers }, [text, heldBy(peers)])
   return { data: { ...data, brake: id, peers } }
 }
 
-/** `attest`: a builder says which tree the source gave, and never that a different one is equal. */
+/** `attest`: publishes the digest a builder obtained for a release. */
 export async function attest(context: Context): Promise<Outcome> {
   const { out, flags } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const release = await findReleased(context, desk, authority, context.args[0] ?? '')
-  const { believed } = authority
-  const trust = currentTrust(believed).body
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
+  const { believed: trustState } = authority
+  const trust = currentTrust(trustState).body
   refuseBoth(context)
   const dispute = flags.has('dispute')
   const how = reachOf(context)
-  const actor = await actorOf(context, desk, trust, 'build')
+  const actor = await actorOf(context, publisher, trust, 'build')
   const { label } = actor
   const organisation = organisationOf(trust, label)
-  const { compared, name } = await builtBy(context, desk, { authority, release })
+  const { compared, name } = await compareLocalBuild(context, publisher, { authority, release })
   refuseUntrue(compared, { folder: name, dispute })
   const { artifact, treeDigest } = compared
   const data = {
@@ -106,23 +106,23 @@ export async function attest(context: Context): Promise<Outcome> {
   if (context.dryRun) return { data: { ...data, dryRun: true } }
   const what = `release ${out.id(release.id)} of ${escapeText(trust.name)}`
   if (dispute) await demandYes(context, `you dispute ${what}: no node installs it. go on?`)
-  const key = await openActor(context, desk, actor)
-  const said = await sayAs(context, desk, authority, {
+  const key = await openActor(context, publisher, actor)
+  const published = await sayAs(context, publisher, authority, {
     key,
     how,
-    feeds: await ownsFeed(desk, believed),
+    feeds: await ownsFeed(publisher, trustState),
     sign: async () =>
       await signAttest(
-        desk,
-        believed.network,
+        publisher,
+        trustState.network,
         { release, compared },
         {
           key,
-          nowMs: desk.clock.wallMs()
+          nowMs: publisher.clock.wallMs()
         }
       )
   })
-  const { id, peers, appended } = said
+  const { id, peers, appended } = published
   const words = compared.isEqual ? 'attests' : 'DISPUTES'
   const who = `${escapeText(organisation)} (${label})`
   const tree = `for ${artifact.platform}: tree ${out.id(treeDigest)}`
@@ -144,26 +144,26 @@ function refuseBoth({ flags }: Context): void {
   })
 }
 
-/** The builder's own folder beside the release, or what the released source gives here. */
-async function builtBy(
+/** Compares the release with `--build`, or with a fresh build of its source. */
+async function compareLocalBuild(
   context: Context,
-  desk: Desk,
-  wish: { readonly authority: Authority; readonly release: KnownRelease }
+  publisher: Desk,
+  request: { readonly authority: Authority; readonly release: KnownRelease }
 ): Promise<{ readonly compared: Compared; readonly name: string }> {
   const { out, flags } = context
-  const { authority, release } = wish
+  const { authority, release } = request
   const { source } = release.body
   const build = { platform: flags.text('platform'), here: thisPlatform() }
   if (!flags.has('recipe')) {
     const name = flags.need('build')
-    const folder = await treeAt(context, desk, name)
+    const folder = await treeAt(context, publisher, name)
     out.progress('packing', folder)
     const exclude = flags.list('exclude')
-    return { compared: await compareBuild(desk, release, { ...build, folder, exclude }), name }
+    return { compared: await compareBuild(publisher, release, { ...build, folder, exclude }), name }
   }
   const { withRecipe } = await import('./source.ts')
-  const compared = await withRecipe(context, desk, { authority, source }, async (folder) => {
-    return await compareBuild(desk, release, { ...build, folder })
+  const compared = await withRecipe(context, publisher, { authority, source }, async (folder) => {
+    return await compareBuild(publisher, release, { ...build, folder })
   })
   const recipe = source?.recipeHash
   return {
@@ -172,7 +172,7 @@ async function builtBy(
   }
 }
 
-interface Saying {
+interface PublishRequest {
   readonly key: Pick<SigningKey, 'drawSecret'>
   readonly how: Reach
   /** Whether an own feed carries it too. */
@@ -183,22 +183,22 @@ interface Saying {
 /** Goes online, signs, wipes the key, and stays until peers have it. */
 export async function sayAs(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
-  { key, how, feeds, sign }: Saying
+  { key, how, feeds, sign }: PublishRequest
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
-    const network = how.alone ? null : await networkOf(context, desk)
-    return await atStation(context, { desk, authority, network, feeds }, async (station) => {
+    const network = how.alone ? null : await networkOf(context, publisher)
+    return await atStation(context, { desk: publisher, authority, network, feeds }, async (peer) => {
       const evidence = await sign()
       wipeKey(key)
       const id = evidenceId(evidence)
       const what = `${evidence.body.tag} ${toShortName(id)}`
-      const sinceSteadyMs = desk.clock.steadyMs()
-      await sayOrRefuse(station, what, evidence)
-      const appended = feeds ? await station.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
+      const sinceSteadyMs = publisher.clock.steadyMs()
+      await sayOrRefuse(peer, what, evidence)
+      const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
       const since = { what, reach: how.reach, sinceSteadyMs }
-      const peers = await waitForPeers(context, desk, station, since)
+      const peers = await waitForPeers(context, publisher, peer, since)
       return { id, peers, appended }
     })
   } finally {

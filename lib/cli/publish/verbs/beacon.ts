@@ -17,14 +17,14 @@ import { firstLook } from '../online/look.ts'
 import { networkOf } from '../online/network.ts'
 import type { Station } from '../online/station.ts'
 
-/** Above this one missed beacon makes nodes stale; below, it is noise for the whole fleet. */
+/** With a longer interval, one missed beacon makes nodes stale. */
 const EVERY_MAX_MS = 30 * MINUTE
 
-/** `beacon run`: follows the network and says what it believes, until it is stopped. */
+/** `beacon run`: publishes the trust state periodically until stopped. */
 export async function beaconRun(context: Context): Promise<Outcome> {
   const { flags, out, signal } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
   const trust = currentTrust(authority.believed).body
   const everyMs = flags.duration('every') ?? beaconEveryMs
   if (everyMs < MINUTE || everyMs > EVERY_MAX_MS) {
@@ -33,25 +33,25 @@ export async function beaconRun(context: Context): Promise<Outcome> {
     })
   }
   flags.need('key')
-  const actor = await actorOf(context, desk, trust, 'beacon')
+  const actor = await actorOf(context, publisher, trust, 'beacon')
   const { label } = actor
   const data = { key: label, everyMs, network: authority.believed.network }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const key = await openActor(context, desk, actor)
+  const key = await openActor(context, publisher, actor)
   try {
-    const network = await networkOf(context, desk)
-    await atStation(context, { desk, authority, network }, async (station) => {
-      // what peers hold first: a newer trust, and the numbers this key has used elsewhere
-      await firstLook(context, desk, station)
-      warnSkew(context, station)
+    const network = await networkOf(context, publisher)
+    await atStation(context, { desk: publisher, authority, network }, async (peer) => {
+      // Sync first to learn of a newer trust or sequence numbers used elsewhere.
+      await firstLook(context, publisher, peer)
+      warnSkew(context, peer)
       out.note(`a beacon every ${formatDuration(everyMs)} as ${label}; Ctrl-C stops it`)
       const ports = {
         believed: () => authority.believed,
-        kept: () => station.pool.kept(),
-        say: station.say.bind(station),
-        told: (evidence: Evidence) => tell(context, station, evidence)
+        kept: () => peer.pool.kept(),
+        say: peer.say.bind(peer),
+        told: (evidence: Evidence) => reportBeacon(context, peer, evidence)
       }
-      await runBeacon(desk, ports, { key, everyMs, signal })
+      await runBeacon(publisher, ports, { key, everyMs, signal })
     })
     return { data }
   } finally {
@@ -59,7 +59,7 @@ export async function beaconRun(context: Context): Promise<Outcome> {
   }
 }
 
-function tell({ out }: Context, { wire }: Station, evidence: Evidence): void {
+function reportBeacon({ out }: Context, { wire }: Station, evidence: Evidence): void {
   const peers = wire?.peers().filter(({ ready }) => ready).length ?? 0
   const { seq, body } = evidence
   const version = body.tag === 'beacon' ? body.beacon.trustVersion : 0

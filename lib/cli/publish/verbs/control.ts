@@ -1,3 +1,4 @@
+/** The `pause`, `abort`, `widen` and `resume` commands. */
 import { fromText, type Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { KnownRelease } from '../../../trust/belief/known.ts'
@@ -24,7 +25,7 @@ import { floorOf } from './release.ts'
 const STAGES_MAX = 64
 const REASON_BYTES = 256
 
-const SAYS: Readonly<Record<ControlOptions['action'], string>> = {
+const EFFECTS: Readonly<Record<ControlOptions['action'], string>> = {
   pause: 'nobody starts it while this stands; a quorum resume lifts it',
   abort: 'it ends for good and nodes take it back',
   resume: 'it goes on with what is lifted gone',
@@ -59,7 +60,7 @@ export async function resumeRelease(context: Context): Promise<Outcome> {
   return await control(context, 'resume', { ...none, lifts, exclude })
 }
 
-interface Wish {
+interface ControlRequest {
   readonly floor: string | null
   readonly stage: number
   /** Ids or their beginnings; empty: each is asked for. */
@@ -70,34 +71,34 @@ interface Wish {
 async function control(
   context: Context,
   action: ControlOptions['action'],
-  wish: Wish
+  request: ControlRequest
 ): Promise<Outcome> {
   const { out, flags, args } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const { believed } = authority
-  const release = heldRelease(believed, releaseNamed(believed, args[0] ?? ''))
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const { believed: trustState } = authority
+  const release = heldRelease(trustState, releaseNamed(trustState, args[0] ?? ''))
   const isResume = action === 'resume'
-  const known = isResume ? await knownAgainst(context, desk, authority, release) : []
-  const lifts = isResume ? await chosen(context, desk, known, wish.lifts) : []
-  const { network } = believed
-  const signed = await highestSigned(desk, network, { tag: 'resume', release: release.id })
-  const draft = draftControl(believed, release, {
+  const known = isResume ? await loadBlockers(context, publisher, authority, release) : []
+  const lifts = isResume ? await chooseLifts(context, publisher, known, request.lifts) : []
+  const { network } = trustState
+  const signed = await highestSigned(publisher, network, { tag: 'resume', release: release.id })
+  const draft = draftControl(trustState, release, {
     action,
     signed: signed ?? 0,
     reason: reasonOf(flags.text('reason')),
-    floor: floorOf(believed, wish.floor),
-    stage: wish.stage,
+    floor: floorOf(trustState, request.floor),
+    stage: request.stage,
     lifts,
     inForce: known,
-    exclude: wish.exclude,
-    nowMs: desk.clock.wallMs()
+    exclude: request.exclude,
+    nowMs: publisher.clock.wallMs()
   })
   const path = flags.text('output') ?? `${action}-${out.id(release.id)}.req`
-  await writeLine(context, desk, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
   const lifted = lifts.length === 0 ? '' : `  lifts ${lifts.map((id) => out.id(id)).join(', ')}`
   const number = draft.body.tag === 'control' ? draft.body.control.resume : 0
-  const { stage } = wish
+  const { stage } = request
   const data = {
     control: draft.id,
     action,
@@ -108,7 +109,7 @@ async function control(
     request: path
   }
   const to = action === 'widen' ? `  to stage ${stage}` : ''
-  const text = `${nameOf(draft)} of release ${out.id(release.id)}${to}${lifted}: ${SAYS[action]}`
+  const text = `${nameOf(draft)} of release ${out.id(release.id)}${to}${lifted}: ${EFFECTS[action]}`
   out.result(action, data, text)
   out.note(`${wrote(context, path)}: signers review and sign it`)
   return { data }
@@ -121,35 +122,35 @@ function reasonOf(text: string | null): string {
   throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${REASON_BYTES}`)
 }
 
-/** What stands against a release: from peers if the command names any, else what is kept here. */
-async function knownAgainst(
+/** Loads the release's blockers, querying peers if any are configured. */
+async function loadBlockers(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
   release: KnownRelease
 ): Promise<readonly InForce[]> {
   const { againstOf } = await import('../online/look.ts')
   const { evidenceOf } = await import('../online/query-evidence.ts')
-  const pool = await evidenceOf(context, desk, authority)
-  const against = againstOf(pool, release, desk.clock.wallMs())
+  const pool = await evidenceOf(context, publisher, authority)
+  const against = againstOf(pool, release, publisher.clock.wallMs())
   return inForce(authority.believed, release.id, against)
 }
 
-/** All that is in force is listed; what was named, or agreed to one by one, is lifted. */
-async function chosen(
+/** Lists the blockers and returns those named or confirmed for lifting. */
+async function chooseLifts(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   known: readonly InForce[],
   named: readonly string[]
 ): Promise<readonly Bytes[]> {
   const { out } = context
-  for (const one of known) {
-    const { id, what, by, reason, untilMs } = one
+  for (const blocker of known) {
+    const { id, what, by, reason, untilMs } = blocker
     out.result('in-force', { id, what, by, reason, until: untilMs }, null)
-    out.note(`in force: ${lineOf(context, desk, one)}`)
+    out.note(`in force: ${lineOf(context, publisher, blocker)}`)
   }
   const ids = known.map(({ id }) => id)
-  if (named.length > 0) return named.map((word) => findByName(word, ids, 'refusal in force'))
+  if (named.length > 0) return named.map((arg) => findByName(arg, ids, 'refusal in force'))
   if (known.length === 0) {
     out.note('nothing is in force: this resumes after a halt')
     return []
@@ -162,10 +163,10 @@ async function chosen(
   throw new OtaError('USAGE', 'nothing is lifted', { hint: 'name what to lift with --lift ID' })
 }
 
-function lineOf(context: Context, desk: Desk, { id, what, by, reason, untilMs }: InForce): string {
+function lineOf(context: Context, publisher: Desk, { id, what, by, reason, untilMs }: InForce): string {
   const who = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
   const why = reason === '' ? '' : `  "${escapeText(reason)}"`
-  const left = untilMs === null ? 0 : Math.max(0, untilMs - desk.clock.wallMs())
+  const left = untilMs === null ? 0 : Math.max(0, untilMs - publisher.clock.wallMs())
   const ends = untilMs === null ? '' : `  ends in ${formatDuration(left)}`
   return `${context.out.id(id)}  ${what}${who}${why}${ends}`
 }

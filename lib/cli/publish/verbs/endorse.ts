@@ -14,31 +14,31 @@ import { findReleased } from '../online/find.ts'
 import { elsewhereFor } from '../signer.ts'
 import { heldBy, reachOf, sayAs } from './alone.ts'
 
-/** `endorse`: the one key outside of the trust that a release names says yes, or takes it back. */
+/** `endorse`: gives or withdraws the external endorsement a release requires. */
 export async function endorse(context: Context): Promise<Outcome> {
   const { out, flags } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const release = await findReleased(context, desk, authority, context.args[0] ?? '')
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const release = await findReleased(context, publisher, authority, context.args[0] ?? '')
   const { network } = authority.believed
   const { key, name } = endorserFor(release)
-  const wish = { given: !flags.has('take-back'), forMs: flags.duration('for') }
+  const request = { given: !flags.has('take-back'), forMs: flags.duration('for') }
   const how = reachOf(context)
-  const data = { release: release.id, key, name, given: wish.given, forMs: wish.forMs }
+  const data = { release: release.id, key, name, given: request.given, forMs: request.forMs }
   if (context.dryRun) return { data: { ...data, dryRun: true } }
-  const signer = await signerOf(context, desk, release)
-  const said = await sayAs(context, desk, authority, {
+  const signer = await signerOf(context, publisher, release)
+  const published = await sayAs(context, publisher, authority, {
     key: signer,
     how,
-    feeds: await ownsFeed(desk, authority.believed),
+    feeds: await ownsFeed(publisher, authority.believed),
     sign: async () => {
-      const by = { sign: signer.sign, nowMs: desk.clock.wallMs() }
-      return await signEndorse(network, release, wish, by)
+      const by = { sign: signer.sign, nowMs: publisher.clock.wallMs() }
+      return await signEndorse(network, release, request, by)
     }
   })
-  const until = wish.forMs === null ? '' : ` for ${formatDuration(wish.forMs)}`
-  const words = wish.given ? `endorses release ${out.id(release.id)}${until}` : 'takes it back'
-  const { id, peers } = said
+  const until = request.forMs === null ? '' : ` for ${formatDuration(request.forMs)}`
+  const words = request.given ? `endorses release ${out.id(release.id)}${until}` : 'takes it back'
+  const { id, peers } = published
   out.result('endorse', { ...data, endorse: id, peers }, [
     `${escapeText(name)} ${words}`,
     heldBy(peers)
@@ -46,17 +46,17 @@ export async function endorse(context: Context): Promise<Outcome> {
   return { data: { ...data, endorse: id, peers } }
 }
 
-/** By `--sign-with` wherever the key lies, without any file of it here; else the key file here. */
+/** Uses `--sign-with`, which needs no key file, or else the local key. */
 async function signerOf(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   release: KnownRelease
 ): Promise<Pick<SigningKey, 'sign' | 'drawSecret'>> {
   const { key, name } = endorserFor(release)
   const sign = elsewhereFor(context, key)
   if (sign !== null) return { drawSecret: null, sign }
-  const mine = (await listKeys(desk)).find((one) => isEndorser(release, one.key))
-  if (mine !== undefined) return await openActor(context, desk, mine)
+  const local = (await listKeys(publisher)).find((one) => isEndorser(release, one.key))
+  if (local !== undefined) return await openActor(context, publisher, local)
   throw new OtaError('BAD_KEY', `no key here is that of "${name}", whom the release names`, {
     hint: 'sign where it lies: --sign-with "PROGRAM ARG...", which gets the bytes on its stdin'
   })

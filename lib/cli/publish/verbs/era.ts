@@ -14,8 +14,8 @@ import { needAuthority } from '../belief.ts'
 import { deskOf, writeLine, wrote } from '../desk.ts'
 import { eraData, eraRow } from '../review/era.ts'
 
-/** A date for a whole fleet is worth a longer look than a page of `watch`. */
-const PATIENCE_MS = MINUTE
+/** Longer than for `watch`, since the date affects the whole fleet. */
+const CENSUS_TIMEOUT_MS = MINUTE
 
 /** `era announce`: from now on every node says whether what it runs supports the era. */
 export async function eraAnnounce(context: Context): Promise<Outcome> {
@@ -27,8 +27,8 @@ export async function eraAnnounce(context: Context): Promise<Outcome> {
     thresholdPpm: share === null ? usualTerms.thresholdPpm : parseShare(share, '--share'),
     censuses: flags.count('censuses', 1, 4) ?? usualTerms.censuses
   }
-  return await write(context, ({ believed }, name, drafting) =>
-    draftAnnounce(believed, name, { terms, ...drafting })
+  return await write(context, ({ believed: trustState }, name, drafting) =>
+    draftAnnounce(trustState, name, { terms, ...drafting })
   )
 }
 
@@ -40,37 +40,37 @@ export async function eraDate(context: Context): Promise<Outcome> {
   if (forced && onShort !== 'force') {
     throw new OtaError('USAGE', '--force begins it in any case, --if-short does not: give one')
   }
-  const desk = deskOf(context)
-  const date = dateOf(context, desk.clock.wallMs())
+  const publisher = deskOf(context)
+  const date = dateOf(context, publisher.clock.wallMs())
   return await write(context, async (authority, name, drafting) => {
-    const { believed } = authority
-    const plan = erasOf(believed).find((one) => one.name === name)
-    const heard = await hear(context, desk, authority)
+    const { believed: trustState } = authority
+    const plan = erasOf(trustState).find((one) => one.name === name)
+    const heard = await collectCensuses(context, publisher, authority)
     const readiness = readinessOf(plan ?? { bit: 0, ...usualTerms }, heard)
-    return draftDate(believed, name, { date, onShort, forced, readiness, ...drafting })
+    return draftDate(trustState, name, { date, onShort, forced, readiness, ...drafting })
   })
 }
 
 /** `era cancel`: it does not begin; what has begun stays. */
 export async function eraCancel(context: Context): Promise<Outcome> {
   const late = context.flags.has('force')
-  return await write(context, ({ believed }, name, drafting) =>
-    draftCancel(believed, name, { late, ...drafting })
+  return await write(context, ({ believed: trustState }, name, drafting) =>
+    draftCancel(trustState, name, { late, ...drafting })
   )
 }
 
 /** `era show`: every era, when it begins, and how much of the fleet supports it. */
 export async function eraShow(context: Context): Promise<Outcome> {
   const { out } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
   const plans = erasOf(authority.believed)
   if (plans.length === 0) {
     out.note('no era is announced')
     return { data: { eras: 0 } }
   }
-  const heard = await hear(context, desk, authority)
-  const nowMs = desk.clock.wallMs()
+  const heard = await collectCensuses(context, publisher, authority)
+  const nowMs = publisher.clock.wallMs()
   const rows = plans.map((plan) => {
     const readiness = readinessOf(plan, heard)
     out.result('era', eraData(plan, readiness, nowMs), null)
@@ -89,27 +89,27 @@ type Drafter = (
 async function write(context: Context, drafter: Drafter): Promise<Outcome> {
   const { out, args, flags } = context
   const [name = ''] = args
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const signed = await highestSigned(desk, authority.believed.network, { tag: 'era', name })
-  const drafting = { nowMs: desk.clock.wallMs(), signed: signed ?? 0 }
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const signed = await highestSigned(publisher, authority.believed.network, { tag: 'era', name })
+  const drafting = { nowMs: publisher.clock.wallMs(), signed: signed ?? 0 }
   const draft = await drafter(authority, name, drafting)
   if (draft.body.tag !== 'era') throw new Error('an era is drafted here')
   const { action, seq, bit } = draft.body.era
   const path = flags.text('output') ?? `era-${name}-${seq}.req`
-  await writeLine(context, desk, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
   const data = { era: name, action, seq, bit, statement: draft.id, request: path }
   out.result(`era-${action}`, data, `${nameOf(draft)}: ${action} ${escapeText(name)}, word ${seq}`)
   out.note(`${wrote(context, path)}: signers review and sign it`)
   return { data }
 }
 
-/** The censuses that peers hold: who stays alone has heard nobody. */
-async function hear(context: Context, desk: Desk, authority: Authority): Promise<Heard> {
+/** Collects censuses from peers. */
+async function collectCensuses(context: Context, publisher: Desk, authority: Authority): Promise<Heard> {
   const { askPeers } = await import('../online/query-evidence.ts')
-  const timeoutMs = context.timeoutMs ?? PATIENCE_MS
-  const nowMs = (): number => desk.clock.wallMs()
-  const pool = await askPeers({ ...context, timeoutMs }, desk, authority, (heard) => {
+  const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
+  const nowMs = (): number => publisher.clock.wallMs()
+  const pool = await askPeers({ ...context, timeoutMs }, publisher, authority, (heard) => {
     return heard.eraHeard(nowMs()).now.length
   })
   return heardFrom(pool, nowMs())
@@ -123,7 +123,7 @@ function dateOf({ flags }: Context, nowMs: number): EraDate {
   }
   if (at !== null) {
     const atMs = parseMoment(at, '--at', nowMs)
-    // People agree on whole minutes; "8d" is no more exact than that.
+    // Round up to a whole minute.
     return { source: 'time', atMs: Math.ceil(atMs / MINUTE) * MINUTE }
   }
   const pattern = /^([A-Za-z0-9][A-Za-z0-9._-]{0,31}):(\d{1,16})$/

@@ -16,8 +16,8 @@ import type { Station } from '../online/station.ts'
 /** `export`: statements and bytes for nodes without peers, in one file or as a mirror. */
 export async function exportRelease(context: Context): Promise<Outcome> {
   const { out, flags, args, signal } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
   const mirror = flags.text('mirror')
   if (mirror !== null && flags.text('output') !== null) {
     throw new OtaError('USAGE', 'a file and a mirror are two exports', {
@@ -26,21 +26,21 @@ export async function exportRelease(context: Context): Promise<Outcome> {
   }
   const file = mirror === null ? outputOf(flags.text('output')) : absolute(mirror)
   const release = wishedRelease(authority.believed, args[0] ?? '')
-  if (mirror === null) await checkOutput(desk.disk, file)
+  if (mirror === null) await checkOutput(publisher.disk, file)
   if (context.dryRun) return { message: `would write ${file}` }
-  return await atStation(context, { desk, authority, network: null }, async (station) => {
-    const shelf = shelfOf(desk, station, authority)
+  return await atStation(context, { desk: publisher, authority, network: null }, async (peer) => {
+    const shelf = shelfOf(publisher, peer, authority)
     const onBytes = (bytes: number): void => out.progress('writing', `${bytes} bytes`)
     const served = servedReleases(authority.believed)
     if (mirror !== null) {
       const releases = release === null ? served : [release]
-      await makeWhole(context, desk, station, releases)
-      const wish = { folder: file, releases, kept: served, signal, onBytes }
-      const view = await exportMirror(shelf, wish)
+      await buildMissingCores(context, publisher, peer, releases)
+      const request = { folder: file, releases, kept: served, signal, onBytes }
+      const view = await exportMirror(shelf, request)
       out.result('mirror', { ...view }, [view.message, `join    ${view.join}`])
       return { data: { ...view } }
     }
-    await makeWhole(context, desk, station, release === null ? newest(served) : [release])
+    await buildMissingCores(context, publisher, peer, release === null ? newest(served) : [release])
     const all = { channel: null, platform: null }
     const view = await exportBundle(shelf, { file, release, ...all, signal, onBytes })
     out.result('export', { ...view }, [view.message, `join    ${view.join}`])
@@ -58,17 +58,17 @@ function newest(served: readonly KnownRelease[]): readonly KnownRelease[] {
   })
 }
 
-/** What is not in the store is made from the folders it was packed from. */
-async function makeWhole(
+/** Builds missing cores from their packed folders. */
+async function buildMissingCores(
   context: Context,
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   releases: readonly KnownRelease[]
 ): Promise<void> {
   for (const artifact of releases.flatMap(({ body }) => body.artifacts)) {
-    if (!(await isTreeHere(desk, station, artifact))) continue
+    if (!(await isTreeHere(publisher, peer, artifact))) continue
     context.out.progress('building cores', artifact.platform)
-    await buildTree(desk, station, artifact)
-    await buildPatches(desk, station, artifact)
+    await buildTree(publisher, peer, artifact)
+    await buildPatches(publisher, peer, artifact)
   }
 }

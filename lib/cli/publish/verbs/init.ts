@@ -35,26 +35,26 @@ export async function init(context: Context): Promise<Outcome> {
 
 async function initMany(context: Context): Promise<Outcome> {
   const { flags } = context
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   for (const name of ['key', 'passphrase-fd', 'sign-with']) {
     if (flags.has(name)) throw new OtaError('USAGE', `--${name} goes with --solo only`)
   }
-  const cards = await readCards(desk, flags.list('card'))
+  const cards = await readCards(publisher, flags.list('card'))
   if (cards.length === 0) {
     throw new OtaError('USAGE', 'init needs a --card for every signer', {
       hint: 'each makes one: ota-publish keys new --label NAME; alone: --solo'
     })
   }
-  const draft = found(context, desk, {
+  const draft = draftTrust(context, publisher, {
     cards,
-    enrollers: await readCards(desk, flags.list('enroller')),
-    beacons: await readCards(desk, flags.list('beacon')),
-    drawers: await readCards(desk, flags.list('draw')),
-    builders: await readBuilders(desk, flags.list('builder'))
+    enrollers: await readCards(publisher, flags.list('enroller')),
+    beacons: await readCards(publisher, flags.list('beacon')),
+    drawers: await readCards(publisher, flags.list('draw')),
+    builders: await readBuilders(publisher, flags.list('builder'))
   })
   const path = flags.text('output') ?? 't1.req'
-  await writeLine(context, desk, { path, bytes: requestOf(draft) })
-  const data = say(context, draft)
+  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
+  const data = reportTrust(context, draft)
   context.out.note(`${wrote(context, path)}: every key in it signs: ota-publish sign ${path}`)
   return { data: { ...data, request: path } }
 }
@@ -66,11 +66,11 @@ async function initSolo(context: Context): Promise<Outcome> {
     const given = flags.has(name) && (flags.list(name).length > 0 || flags.text(name) !== null)
     if (given) throw new OtaError('USAGE', `--solo and --${name} exclude each other`)
   }
-  const desk = deskOf(context)
-  // Before a pass phrase is asked for: what came of it would be refused.
-  await refuseOtherNetwork(desk, null)
+  const publisher = deskOf(context)
+  // Fail before prompting for a passphrase.
+  await refuseOtherNetwork(publisher, null)
   out.warn('one key in every role: whoever has it decides alone, and lost it ends the network')
-  const key = await soloKey(context, desk)
+  const key = await soloKey(context, publisher)
   try {
     const { label, drawRoot, feed } = key
     const card: Card = {
@@ -82,12 +82,12 @@ async function initSolo(context: Context): Promise<Outcome> {
     }
     const enrollers = flags.has('open') ? [] : [card]
     const nobody = { beacons: [], drawers: [], builders: [] }
-    const draft = found(context, desk, { cards: [card], enrollers, ...nobody })
-    say(context, draft)
+    const draft = draftTrust(context, publisher, { cards: [card], enrollers, ...nobody })
+    reportTrust(context, draft)
     if (context.dryRun) return { data: { trust: draft.id } }
-    const entry = await signDraft(desk, draft, { key, trust: null })
+    const entry = await signDraft(publisher, draft, { key, trust: null })
     const { commitDraft } = await import('../online/commit.ts')
-    return await commitDraft(context, desk, {
+    return await commitDraft(context, publisher, {
       draft,
       entries: [entry],
       word: 'the first trust',
@@ -99,9 +99,9 @@ async function initSolo(context: Context): Promise<Outcome> {
   }
 }
 
-async function soloKey(context: Context, desk: Desk): Promise<SigningKey> {
+async function soloKey(context: Context, publisher: Desk): Promise<SigningKey> {
   const named = context.flags.text('key')
-  const keys = await listKeys(desk)
+  const keys = await listKeys(publisher)
   if (named === null && keys.length > 1) {
     throw new OtaError('USAGE', `there are ${keys.length} keys here`, {
       hint: 'name one with --key LABEL'
@@ -109,16 +109,16 @@ async function soloKey(context: Context, desk: Desk): Promise<SigningKey> {
   }
   const label = named ?? keys[0]?.label ?? 'me'
   const before = keys.find((key) => key.label === label)
-  if (before === undefined) return await newSoloKey(context, desk, label)
+  if (before === undefined) return await newSoloKey(context, publisher, label)
   const passphrases = new Passphrases(context)
   try {
-    return await openKey(context, desk, before, { passphrases, draws: false })
+    return await openKey(context, publisher, before, { passphrases, draws: false })
   } finally {
     passphrases.wipe()
   }
 }
 
-async function newSoloKey(context: Context, desk: Desk, label: string): Promise<SigningKey> {
+async function newSoloKey(context: Context, publisher: Desk, label: string): Promise<SigningKey> {
   if (context.flags.has('sign-with')) {
     throw new OtaError('USAGE', `there is no key "${label}" that could sign elsewhere`, {
       hint: 'make its file first: ota-publish keys new --label L --sign-with W --public KEY'
@@ -128,20 +128,20 @@ async function newSoloKey(context: Context, desk: Desk, label: string): Promise<
   const passphrase = await newPassphrase(context, label)
   try {
     const { feedKey } = await import('../../../feed/cores.ts')
-    await createKey(desk, {
+    await createKey(publisher, {
       label,
       passphrase,
       memory: keyMemory(context),
       feedKeyOf: feedKey,
       elsewhere: null
     })
-    return await unlockKey(desk, label, passphrase)
+    return await unlockKey(publisher, label, passphrase)
   } finally {
     passphrase.fill(0)
   }
 }
 
-interface People {
+interface Signers {
   readonly cards: readonly Card[]
   readonly enrollers: readonly Card[]
   readonly beacons: readonly Card[]
@@ -149,21 +149,21 @@ interface People {
   readonly builders: readonly Builder[]
 }
 
-function found(context: Context, desk: Desk, people: People): Draft {
+function draftTrust(context: Context, publisher: Desk, signers: Signers): Draft {
   const { flags } = context
   const isOpen = flags.has('open')
-  if (isOpen && people.enrollers.length > 0) {
+  if (isOpen && signers.enrollers.length > 0) {
     throw new OtaError('USAGE', '--open and --enroller exclude each other', {
       hint: 'in an open network nobody needs an invite'
     })
   }
-  if (!isOpen && people.enrollers.length === 0) {
+  if (!isOpen && signers.enrollers.length === 0) {
     throw new OtaError('USAGE', 'who may invite is missing', {
       hint: 'give --enroller CARD, or --open for a network that anyone may join'
     })
   }
   return foundNetwork({
-    ...people,
+    ...signers,
     name: flags.need('name'),
     root: flags.count('root', 1, MEMBERS_MAX),
     release: flags.count('release', 1, MEMBERS_MAX),
@@ -173,30 +173,30 @@ function found(context: Context, desk: Desk, people: People): Draft {
     access: flags.choice('access', ['any', 'members']) ?? 'any',
     expiresMs: flags.duration('expires') ?? EXPIRES_MS,
     allowSplit: flags.has('allow-split'),
-    nowMs: desk.clock.wallMs()
+    nowMs: publisher.clock.wallMs()
   })
 }
 
-function say(context: Context, draft: Draft) {
+function reportTrust(context: Context, draft: Draft) {
   const { body, id } = draft
   if (body.tag !== 'trust') return {}
   const lines = explainTrust(body.trust)
   const data = { network: id, trust: id, name: body.trust.name, text: lines.join('; ') }
-  // One person with every role was told so, and there is no more to it.
+  // `--solo` has already printed its warning.
   const isSolo = context.flags.has('solo')
   context.out.result('init', data, isSolo ? null : lines)
   if (!isSolo) for (const warning of warningsOf(body.trust)) context.out.warn(warning)
   return data
 }
 
-async function readCards(desk: Desk, paths: readonly string[]): Promise<readonly Card[]> {
+async function readCards(publisher: Desk, paths: readonly string[]): Promise<readonly Card[]> {
   const cards: Card[] = []
-  for (const path of paths) cards.push(await readCard(desk, path))
+  for (const path of paths) cards.push(await readCard(publisher, path))
   return cards
 }
 
 /** `ORG=CARD` each: a builder attests for an organisation. */
-async function readBuilders(desk: Desk, texts: readonly string[]): Promise<readonly Builder[]> {
+async function readBuilders(publisher: Desk, texts: readonly string[]): Promise<readonly Builder[]> {
   const builders: Builder[] = []
   for (const text of texts) {
     const at = text.indexOf('=')
@@ -204,7 +204,7 @@ async function readBuilders(desk: Desk, texts: readonly string[]): Promise<reado
     if (at < 1 || at === text.length - 1) {
       throw new OtaError('USAGE', `--builder ${text}: write it as ORG=CARD`)
     }
-    builders.push({ organisation, card: await readCard(desk, text.slice(at + 1)) })
+    builders.push({ organisation, card: await readCard(publisher, text.slice(at + 1)) })
   }
   return builders
 }

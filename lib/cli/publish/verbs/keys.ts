@@ -1,3 +1,4 @@
+/** The `keys` commands. */
 import { OtaError } from '../../../base/errors.ts'
 import type { Desk } from '../../../publish/desk.ts'
 import type { KeyInfo } from '../../../publish/papers/key-codec.ts'
@@ -20,20 +21,20 @@ import { elsewhereFor, readPublicKey } from '../signer.ts'
  */
 export async function keysNew(context: Context): Promise<Outcome> {
   const { flags } = context
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   const label = flags.need('label')
   const path = flags.text('output') ?? `${label}.card`
-  const taken = (await listKeys(desk)).some((key) => key.label === label)
+  const taken = (await listKeys(publisher)).some((key) => key.label === label)
   if (taken) throw new OtaError('USAGE', `there is a key "${label}" already`)
   const memory = keyMemory(context)
-  const elsewhere = await elsewhereOf(context, desk)
+  const elsewhere = await readExternalKey(context, publisher)
   if (context.dryRun) return { data: { label, card: path } }
   const { feedKey } = await import('../../../feed/cores.ts')
   const passphrase = await newPassphrase(context, label)
   try {
-    const wish = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }
-    const { info, card } = await createKey(desk, wish)
-    await writeLine(context, desk, { path, bytes: card })
+    const request = { label, passphrase, memory, feedKeyOf: feedKey, elsewhere }
+    const { info, card } = await createKey(publisher, request)
+    await writeLine(context, publisher, { path, bytes: card })
     const data = { ...dataOf(info), card: path }
     const ids = `key ${context.out.id(info.key)}  feed ${context.out.id(info.feed)}`
     const where = info.isElsewhere ? '  signs elsewhere' : ''
@@ -44,16 +45,16 @@ export async function keysNew(context: Context): Promise<Outcome> {
   }
 }
 
-async function elsewhereOf(context: Context, desk: Desk): Promise<NewKey['elsewhere']> {
+async function readExternalKey(context: Context, publisher: Desk): Promise<NewKey['elsewhere']> {
   const { flags } = context
-  const word = flags.text('public')
-  if (flags.has('sign-with') !== (word !== null)) {
+  const arg = flags.text('public')
+  if (flags.has('sign-with') !== (arg !== null)) {
     throw new OtaError('USAGE', '--sign-with and --public go together', {
       hint: 'who signs, and with which key: --sign-with ssh-agent --public FILE.pub'
     })
   }
-  if (word === null) return null
-  const key = await readPublicKey(desk, word)
+  if (arg === null) return null
+  const key = await readPublicKey(publisher, arg)
   const sign = elsewhereFor(context, key)
   return sign === null ? null : { key, sign }
 }
@@ -76,23 +77,23 @@ export async function keysList(context: Context): Promise<Outcome> {
 
 /** `keys export`: the file stays encrypted under its pass phrase. */
 export async function keysExport(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   const label = context.flags.need('label')
   const path = context.flags.text('output') ?? `${label}.key`
-  const bytes = toLine(await exportKey(desk, label))
-  if ((await desk.disk.stat(path)) !== null) throw new OtaError('USAGE', `${path} exists already`)
-  if (!context.dryRun) await desk.disk.create(path, bytes, 0o600)
+  const bytes = toLine(await exportKey(publisher, label))
+  if ((await publisher.disk.stat(path)) !== null) throw new OtaError('USAGE', `${path} exists already`)
+  if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
   context.out.result('export', { label, file: path }, `${wrote(context, path)}, still encrypted`)
   return { data: { label, file: path } }
 }
 
 export async function keysImport(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   const path = context.args[0] ?? ''
-  const line = await desk.disk.read(path)
+  const line = await publisher.disk.read(path)
   if (line === null) throw new OtaError('USAGE', `there is no file ${path}`)
   if (context.dryRun) return { data: { file: path } }
-  const info = await importKey(desk, line, path)
+  const info = await importKey(publisher, line, path)
   const id = context.out.id(info.key)
   const text = `imported ${info.label}  key ${id}; its feed stays where it was made`
   context.out.result('key', dataOf(info), text)

@@ -14,10 +14,10 @@ import { deskOf, writeLine, wrote } from '../desk.ts'
 import { actsOf, type ActView } from './acts.ts'
 
 /** Loads the evidence, which no other offline command needs. */
-async function heldActs(desk: Desk, authority: Authority): Promise<readonly ActView[]> {
+async function storedEvidence(publisher: Desk, authority: Authority): Promise<readonly ActView[]> {
   const { keptEvidence } = await import('../online/look.ts')
-  const pool = await keptEvidence(desk, authority)
-  return actsOf(authority.believed, pool.kept(), desk.clock.wallMs())
+  const pool = await keptEvidence(publisher, authority)
+  return actsOf(authority.believed, pool.kept(), publisher.clock.wallMs())
 }
 
 interface Line {
@@ -26,14 +26,14 @@ interface Line {
   readonly tell: () => void
 }
 
-/** `log`: every statement this home holds and every word of a single key, oldest first. */
+/** `log`: lists stored statements and evidence, oldest first. */
 export async function log(context: Context): Promise<Outcome> {
   const { out } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const { believed } = authority
-  const held = [...believed.held.values()].map((one) => statementLine(context, believed, one))
-  const acts = (await heldActs(desk, authority)).map((act) => actLine(context, act))
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const { believed: trustState } = authority
+  const held = [...trustState.held.values()].map((entry) => statementLine(context, trustState, entry))
+  const acts = (await storedEvidence(publisher, authority)).map((act) => actLine(context, act))
   const lines = [...held, ...acts].toSorted((a, b) => a.issued - b.issued)
   for (const { tell } of lines) tell()
   const rows = lines.map(({ cells }) => cells)
@@ -41,18 +41,18 @@ export async function log(context: Context): Promise<Outcome> {
   return { data: { statements: held.length, acts: acts.length } }
 }
 
-function statementLine({ out }: Context, believed: Believed, one: Held): Line {
-  const { id, statement } = one.any.known
+function statementLine({ out }: Context, trustState: Believed, entry: Held): Line {
+  const { id, statement } = entry.any.known
   const data = {
     id,
-    type: one.any.tag,
-    issued: issuedOf(one.any),
-    standing: one.standing.tag,
+    type: entry.any.tag,
+    issued: issuedOf(entry.any),
+    standing: entry.standing.tag,
     signatures: statement.entries.length,
-    text: wordsOf(one.any)
+    text: summarise(entry.any)
   }
   const signatures = amount(data.signatures, 'signature')
-  const standing = standingOf(believed, one)
+  const standing = standingOf(trustState, entry)
   const cells = [out.id(id), data.type, formatTime(data.issued), standing, signatures, data.text]
   return { issued: data.issued, cells, tell: () => out.result('statement', data, null) }
 }
@@ -64,25 +64,25 @@ function actLine({ out }: Context, { id, type, label, issued, standing, text }: 
   return { issued, cells, tell: () => out.result('act', data, null) }
 }
 
-/** `show ID`: one statement and who signed it, or what a single key said. */
+/** `show ID`: prints a statement or piece of evidence with its signers. */
 export async function show(context: Context): Promise<Outcome> {
   const { args } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const { believed } = authority
-  const all = [...believed.held.values()]
-  const acts = await heldActs(desk, authority)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const { believed: trustState } = authority
+  const all = [...trustState.held.values()]
+  const acts = await storedEvidence(publisher, authority)
   const ids = [...all.map(({ any }) => any.known.id), ...acts.map((act) => act.id)]
   const id = findByName(args[0] ?? '', ids, 'statement')
-  const act = acts.find((one) => one.id === id)
+  const act = acts.find((entry) => entry.id === id)
   if (act !== undefined) return showAct(context, act)
   const found = all.find(({ any }) => any.known.id === id)
   if (found === undefined) throw new OtaError('USAGE', `no statement "${args[0] ?? ''}" is known`)
-  const outcome = showStatement(context, believed, found)
+  const outcome = showStatement(context, trustState, found)
   const path = context.flags.text('output')
   if (path === null) return outcome
-  // for a signer who is not here: the exact bytes, and who signed them so far
-  await writeLine(context, desk, { path, bytes: requestOf(draftFrom(found.any.known.statement)) })
+  // Export a request, with its existing signatures, for another signer.
+  await writeLine(context, publisher, { path, bytes: requestOf(draftFrom(found.any.known.statement)) })
   context.out.note(wrote(context, path))
   return outcome
 }
@@ -98,19 +98,19 @@ function showAct({ out }: Context, act: ActView): Outcome {
   return { data }
 }
 
-function showStatement({ out }: Context, believed: Believed, found: Held): Outcome {
+function showStatement({ out }: Context, trustState: Believed, found: Held): Outcome {
   const { id } = found.any.known
-  const signers = found.any.known.signers.map((key) => labelsOf(believed, [key])[0] ?? out.id(key))
+  const signers = found.any.known.signers.map((key) => labelsOf(trustState, [key])[0] ?? out.id(key))
   const data = {
     id,
     type: found.any.tag,
     issued: issuedOf(found.any),
     standing: found.standing.tag,
     signers,
-    text: wordsOf(found.any)
+    text: summarise(found.any)
   }
   out.result('statement', data, [
-    `${found.any.tag} ${out.id(id)}  ${standingOf(believed, found)}  ${wordsOf(found.any)}`,
+    `${found.any.tag} ${out.id(id)}  ${standingOf(trustState, found)}  ${summarise(found.any)}`,
     `issued ${formatTime(data.issued)}`,
     `signed by ${signers.map(escapeText).join(', ') || 'nobody who counts'}`
   ])
@@ -122,7 +122,7 @@ function issuedOf(any: AnyKnown): number {
   return any.tag === 'other' ? 0 : any.known.body.head.issuedMs
 }
 
-function wordsOf(any: AnyKnown): string {
+function summarise(any: AnyKnown): string {
   switch (any.tag) {
     case 'trust':
       return `trust ${any.known.body.version} of ${escapeText(any.known.body.name)}`
@@ -143,9 +143,9 @@ function wordsOf(any: AnyKnown): string {
   }
 }
 
-function standingOf(believed: Believed, { any, standing }: Held): string {
+function standingOf(trustState: Believed, { any, standing }: Held): string {
   if (any.tag !== 'release') return standing.tag
-  const { aborted, paused } = refusals(believed, any.known.id)
+  const { aborted, paused } = refusals(trustState, any.known.id)
   if (aborted.length > 0) return 'aborted'
   return paused.length > 0 ? 'paused' : standing.tag
 }

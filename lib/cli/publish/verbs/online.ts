@@ -28,20 +28,20 @@ import type { Station } from '../online/station.ts'
 
 /** How long `join` looks for a peer that has the trust. */
 const JOIN_MS = 10 * SECOND
-const LOOK_MS = SECOND
-/** As of a node (`limits.upload`): below it one block takes a quarter of a minute. */
-const UPLOAD_LEAST = 16 * KIB
+const POLL_MS = SECOND
+/** Same minimum as `limits.upload`; at this rate a block takes about 15 seconds. */
+const UPLOAD_MIN = 16 * KIB
 
 /** `join`: follows a network; without JOIN it prints the newest join string. */
 export async function join(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   const text = context.args[0]
-  if (text === undefined) return await printJoin(context, desk)
+  if (text === undefined) return await printJoin(context, publisher)
   const wanted = parseJoin(text)
   if (context.dryRun) return { data: { join: text } }
-  await writeJoin(desk, wanted)
-  const authority = await openFor(desk, wanted)
-  if (authority.believed.trust === null) await fetchTrust(context, desk, authority)
+  await writeJoin(publisher, wanted)
+  const authority = await openFor(publisher, wanted)
+  if (authority.believed.trust === null) await fetchTrust(context, publisher, authority)
   const { trust, network } = authority.believed
   const data = { network, trust: trust?.body.version ?? null, join: text }
   const where = `following ${formatJoin(network).slice(0, 8)}`
@@ -56,25 +56,25 @@ export async function join(context: Context): Promise<Outcome> {
   return { data }
 }
 
-/** Nobody there is no failure: the join string is kept and the trust comes later. */
-async function fetchTrust(context: Context, desk: Desk, authority: Authority): Promise<void> {
-  const network = await networkOf(context, desk)
+/** Finding no peers is not an error: the trust can be fetched later. */
+async function fetchTrust(context: Context, publisher: Desk, authority: Authority): Promise<void> {
+  const network = await networkOf(context, publisher)
   if (network.bootstrap === 'none' && network.peers.length === 0) return
-  const wish = {
+  const request = {
     what: 'looking for peers',
     withinMs: context.timeoutMs ?? JOIN_MS,
     isHere: () => authority.believed.trust !== null
   }
-  await atStation(context, { desk, authority, network }, async (station) => {
-    await askUntil(context, { desk, station }, wish)
+  await atStation(context, { desk: publisher, authority, network }, async (peer) => {
+    await askUntil(context, { desk: publisher, station: peer }, request)
   })
 }
 
-async function printJoin(context: Context, desk: Desk): Promise<Outcome> {
-  const authority = await needAuthority(desk)
+async function printJoin(context: Context, publisher: Desk): Promise<Outcome> {
+  const authority = await needAuthority(publisher)
   const { network, trust } = authority.believed
-  const kept = await readJoin(desk)
-  const checkpoint = trust === null ? (kept?.checkpoint ?? null) : versionOf(trust)
+  const stored = await readJoin(publisher)
+  const checkpoint = trust === null ? (stored?.checkpoint ?? null) : versionOf(trust)
   const text = formatJoin(network, checkpoint)
   context.out.result('join', { network, join: text }, text)
   return { data: { network, join: text } }
@@ -87,66 +87,66 @@ function versionOf(trust: { readonly id: Bytes; readonly body: { readonly versio
 /** `seed`: serves statements and tree cores, and follows the network, until it is stopped. */
 export async function seed(context: Context): Promise<Outcome> {
   const { out } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
-  const network = await networkOf(context, desk)
-  const wanted = context.args.map((word) => releaseNamed(authority.believed, word))
-  const post = { desk, authority, network, ...uploadOf(context) }
-  return await atStation(context, post, async (station) => {
-    const cores = await serveCores(context, desk, station, { authority, wanted })
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
+  const network = await networkOf(context, publisher)
+  const wanted = context.args.map((arg) => releaseNamed(authority.believed, arg))
+  const options = { desk: publisher, authority, network, ...uploadOf(context) }
+  return await atStation(context, options, async (peer) => {
+    const cores = await serveCores(context, publisher, peer, { authority, wanted })
     const folder = context.flags.text('mirror')
     const mirror =
       folder === null
         ? null
-        : new KeptMirror(context, { folder: absolute(folder), desk, station, authority })
+        : new KeptMirror(context, { folder: absolute(folder), desk: publisher, station: peer, authority })
     await mirror?.look()
-    const address = station.wire?.address() ?? null
+    const address = peer.wire?.address() ?? null
     const data = { address, cores, network: authority.believed.network }
     const at = address === null ? '' : ` at ${address}`
     out.result('seed', data, `seeding ${amount(cores, 'tree core')}${at}; Ctrl-C stops it`)
-    await watchPeers(context, desk, { station, mirror })
+    await watchPeers(context, publisher, { station: peer, mirror })
     return { data }
   })
 }
 
-/** `--upload`, in bytes a second; `USAGE` for less than any peer waits for. */
+/** Parses `--upload` in bytes per second. */
 function uploadOf({ flags }: Context): { readonly uploadBytesPerSecond?: number } {
   const text = flags.text('upload')
   if (text === null) return {}
   const uploadBytesPerSecond = parseSize(text, '--upload')
-  if (uploadBytesPerSecond >= UPLOAD_LEAST) return { uploadBytesPerSecond }
+  if (uploadBytesPerSecond >= UPLOAD_MIN) return { uploadBytesPerSecond }
   throw new OtaError('USAGE', `--upload is at least 16KiB a second, got "${text}"`)
 }
 
 async function serveCores(
   context: Context,
-  desk: Desk,
-  station: Station,
+  publisher: Desk,
+  peer: Station,
   { authority, wanted }: { readonly authority: Authority; readonly wanted: readonly Bytes[] }
 ): Promise<number> {
-  const { believed } = authority
+  const { believed: trustState } = authority
   let cores = 0
-  for (const { body } of releasesFor(believed, wanted)) {
-    if (!(await buildSourceCore(desk, station, body.source))) {
+  for (const { body } of releasesFor(trustState, wanted)) {
+    if (!(await buildSourceCore(publisher, peer, body.source))) {
       context.out.note(`the source of ${escapeText(body.label)} is not on this machine`)
     }
     for (const artifact of body.artifacts) {
-      if (wanted.length === 0 && !(await isTreeHere(desk, station, artifact))) continue
+      if (wanted.length === 0 && !(await isTreeHere(publisher, peer, artifact))) continue
       context.out.progress('building cores', artifact.platform)
-      await buildTree(desk, station, artifact)
-      if (!(await buildPatches(desk, station, artifact))) {
+      await buildTree(publisher, peer, artifact)
+      if (!(await buildPatches(publisher, peer, artifact))) {
         context.out.note(`the patches of ${escapeText(body.label)} are not on this machine`)
       }
-      copiesOf(station, [artifact])
+      copiesOf(peer, [artifact])
       cores += 1
     }
   }
-  await dropOld(desk, station, believed)
+  await dropOld(publisher, peer, trustState)
   return cores
 }
 
-function releasesFor(believed: Believed, wanted: readonly Bytes[]): readonly KnownRelease[] {
-  const served = servedReleases(believed)
+function releasesFor(trustState: Believed, wanted: readonly Bytes[]): readonly KnownRelease[] {
+  const served = servedReleases(trustState)
   if (wanted.length === 0) return served
   const found = served.filter(({ id }) => wanted.some((one) => equal(one, id)))
   if (found.length === wanted.length) return found
@@ -155,21 +155,21 @@ function releasesFor(believed: Believed, wanted: readonly Bytes[]): readonly Kno
 
 async function watchPeers(
   context: Context,
-  desk: Desk,
-  { station, mirror }: { readonly station: Station; readonly mirror: KeptMirror | null }
+  publisher: Desk,
+  { station: peer, mirror }: { readonly station: Station; readonly mirror: KeptMirror | null }
 ): Promise<void> {
   let before = ''
   while (!context.signal.aborted) {
-    const peers = station.wire?.peers().length ?? 0
-    const census = station.census()
+    const peers = peer.wire?.peers().length ?? 0
+    const census = peer.census()
     const text = `${amount(peers, 'peer')}, ${amount(census, 'node')} counted`
     if (text !== before) {
       before = text
       context.out.result('peers', { peers, census }, null)
       context.out.note(text)
-      await station.keepCensus()
+      await peer.keepCensus()
     }
     await mirror?.look()
-    await sleep(desk.clock, LOOK_MS, context.signal)
+    await sleep(publisher.clock, POLL_MS, context.signal)
   }
 }

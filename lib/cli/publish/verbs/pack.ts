@@ -32,40 +32,40 @@ export async function pack(context: Context): Promise<Outcome> {
     })
   }
   const memoryBytes = patchMemory(context)
-  const desk = deskOf(context)
-  const folder = await treeAt(context, desk, args[0] ?? '')
+  const publisher = deskOf(context)
+  const folder = await treeAt(context, publisher, args[0] ?? '')
   const platform = flags.text('platform') ?? thisPlatform()
   out.progress('packing', folder)
   const output = flags.text('output')
-  if (output !== null) await checkOutput(desk.disk, absolute(output))
+  if (output !== null) await checkOutput(publisher.disk, absolute(output))
   const exclude = flags.list('exclude')
-  const packed = await packIncluded(desk, folder, platform, exclude)
+  const packed = await packIncluded(publisher, folder, platform, exclude)
   noteExcluded(out, packed.excluded)
   const path = output ?? `${packed.otaJson.name}-${platform}.pack`
   context.signal.throwIfAborted()
   const missing: MissingTree[] = []
-  const patches = await patchesTo(context, desk, packed, { memoryBytes, missing })
+  const patches = await patchesTo(context, publisher, packed, { memoryBytes, missing })
   const file = { ...packed.file, artifact: { ...packed.file.artifact, patch: patches.core } }
   if (!context.dryRun) {
-    await keepPack(desk, file, packed.pack)
-    await keepExclude(desk, file.artifact.treeDigest, exclude)
+    await keepPack(publisher, file, packed.pack)
+    await keepExclude(publisher, file.artifact.treeDigest, exclude)
   }
-  await writePaper(context, desk, { path, bytes: encodePackFile(file) })
-  const lint = [...(await findLint(desk.disk, folder, packed.pack.manifest)), ...patches.lint]
+  await writePaper(context, publisher, { path, bytes: encodePackFile(file) })
+  const lint = [...(await findLint(publisher.disk, folder, packed.pack.manifest)), ...patches.lint]
   const gone = missingProgram(packed.otaJson, packed.pack.manifest)
   if (gone !== null) out.warn(`ota.json starts ${escapeText(gone)}, which is not in the tree`)
   const { handover, listen } = packed.otaJson
   for (const warning of handover.proxy === 'bytes' ? listen.map(clientAddressWarning) : []) {
     if (warning !== null) out.warn(warning)
   }
-  // One word a file: what does not compress cannot be patched either.
-  const said = new Set<string>()
-  for (const one of lint) {
-    if (!said.has(one.path)) out.warn(lintText(one))
-    said.add(one.path)
+  // Warn once per file: incompressible files are also unpatchable.
+  const warned = new Set<string>()
+  for (const item of lint) {
+    if (!warned.has(item.path)) out.warn(lintText(item))
+    warned.add(item.path)
   }
-  for (const one of missing) tellMissing(context, one)
-  const secrets = await findSecrets(desk.disk, folder, packed.pack.manifest)
+  for (const item of missing) reportMissing(context, item)
+  const secrets = await findSecrets(publisher.disk, folder, packed.pack.manifest)
   const data = {
     ...packData(file.artifact, patches, { path, lint, missing }),
     excluded: packed.excluded,
@@ -88,7 +88,7 @@ function patchMemory({ flags }: Context): number | null {
 
 async function patchesTo(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   { file, pack: made }: Packed,
   { memoryBytes, missing }: { readonly memoryBytes: number | null; readonly missing: MissingTree[] }
 ): Promise<PatchesMade> {
@@ -99,8 +99,8 @@ async function patchesTo(
     if (words.length === 0) return { core: null, updates: [], solidBytes: null, lint: [] }
     throw new OtaError('USAGE', '--patch-from and --no-patches exclude each other')
   }
-  const bases = await basesFor(context, desk, { platform, treeDigest })
-  const wish = {
+  const bases = await basesFor(context, publisher, { platform, treeDigest })
+  const request = {
     folder: file.folder,
     platform,
     pack: made,
@@ -109,11 +109,11 @@ async function patchesTo(
     keep: !context.dryRun,
     onMissing: (gone: readonly MissingTree[]) => {
       const [first] = gone
-      if (words.length > 0 && first !== undefined) throw notHere(context, first)
+      if (words.length > 0 && first !== undefined) throw missingTreeError(context, first)
       missing.push(...gone)
     }
   }
-  return await makePatchCore(desk, wish, {
+  return await makePatchCore(publisher, request, {
     signal,
     onStep: ({ what, done, of }, base) => {
       const from = base === null ? '' : out.id(base.release.id)
@@ -126,24 +126,24 @@ async function patchesTo(
 /** Those of `--patch-from`, else the last three of each channel; none before there is a network. */
 async function basesFor(
   { flags }: Context,
-  desk: Desk,
+  publisher: Desk,
   tree: Pick<Earlier, 'platform' | 'treeDigest'>
 ): Promise<readonly Base[]> {
   const words = flags.list('patch-from').flatMap((list) => list.split(','))
   if (words.length > 0) {
-    const { believed } = await needAuthority(desk)
-    const ids = words.map((word) => releaseNamed(believed, word))
-    return namedBases({ believed, ...tree }, ids)
+    const { believed: trustState } = await needAuthority(publisher)
+    const ids = words.map((arg) => releaseNamed(trustState, arg))
+    return namedBases({ believed: trustState, ...tree }, ids)
   }
-  const authority = await openAuthority(desk)
+  const authority = await openAuthority(publisher)
   return authority === null ? [] : lastBases({ believed: authority.believed, ...tree })
 }
 
 const STOP_SEED = 'stop ota-publish seed while packing: it holds the store with the earlier trees'
 
-function notHere({ out }: Context, { base, why }: MissingTree): OtaError {
+function missingTreeError({ out }: Context, { base, why: reason }: MissingTree): OtaError {
   const name = out.id(base.release.id)
-  if (why === 'locked') {
+  if (reason === 'locked') {
     const text = `the tree of ${name} is in a store that another command holds`
     return new OtaError('LOCKED', text, { hint: STOP_SEED })
   }
@@ -152,8 +152,8 @@ function notHere({ out }: Context, { base, why }: MissingTree): OtaError {
   })
 }
 
-function tellMissing({ out }: Context, { base, why }: MissingTree): void {
+function reportMissing({ out }: Context, { base, why: reason }: MissingTree): void {
   const text = `no patch from ${out.id(base.release.id)}: its tree is not on this machine`
-  if (why === 'gone') out.note(text)
+  if (reason === 'gone') out.note(text)
   else out.warn(`no patch from ${out.id(base.release.id)}: ${STOP_SEED}`)
 }

@@ -10,23 +10,23 @@ import { deskOf, wrote } from '../desk.ts'
 /** `invite`: acts at once with one enrol key; the file it writes is a secret. */
 export async function invite(context: Context): Promise<Outcome> {
   const { flags, out } = context
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
   const slots = flags.count('slots', 1, 65_535) ?? 1
   const weight = flags.count('weight', 1, 65_535) ?? 1
   const labels = flags.list('label').map(parseLabel)
   const untilMs = flags.duration('until')
-  const nowMs = desk.clock.wallMs()
-  const path = flags.text('output') ?? `${currentTrust(believed).body.name}.invite`
+  const nowMs = publisher.clock.wallMs()
+  const path = flags.text('output') ?? `${currentTrust(trustState).body.name}.invite`
   if (context.dryRun) return { data: { slots, invite: path } }
   const notAfterMs = untilMs === null ? 0 : nowMs + untilMs
   const mayVote = flags.has('vote')
   const options = { slots, labels, notAfterMs, nowMs, mayVote, weight }
-  const actor = await actorOf(context, desk, currentTrust(believed).body, 'enrol')
-  const key = await openActor(context, desk, actor)
+  const actor = await actorOf(context, publisher, currentTrust(trustState).body, 'enrol')
+  const key = await openActor(context, publisher, actor)
   try {
-    const file = await makeInvite(desk, believed, { key, options })
-    await writeInvite(desk, path, file)
+    const file = await makeInvite(publisher, trustState, { key, options })
+    await writeInvite(publisher, path, file)
   } finally {
     wipeKey(key)
   }

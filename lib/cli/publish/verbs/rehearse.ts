@@ -33,25 +33,25 @@ const NODES_MAX = 1_000_000
 const RUNS_MAX = 10_000
 const SEED_MAX = 2 ** 32 - 1
 
-/** `rehearse`: what a plan would do, played on a fleet that exists only here. */
+/** `rehearse`: runs a rollout plan on a simulated fleet. */
 export async function rehearse(context: Context): Promise<Outcome> {
   const { out, flags } = context
-  const told = flags.count('nodes', 1, NODES_MAX) ?? 10_000
+  const requestedNodes = flags.count('nodes', 1, NODES_MAX) ?? 10_000
   const runs = flags.count('runs', 1, RUNS_MAX) ?? 1
   const seed = flags.count('seed', 0, SEED_MAX) ?? 1
   const basePpm = flags.share('base') ?? PPM / 100
-  const weather = readWeather(flags)
-  const { effect } = weather
+  const faults = readWeather(flags)
+  const { effect } = faults
   if (seed + runs - 1 > SEED_MAX) {
     throw new OtaError('USAGE', `--seed ${seed} with --runs ${runs} goes past ${SEED_MAX}`)
   }
-  const signed = (await readPlan(context, deskOf(context), told, anyRelease)).policy
+  const signed = (await readPlan(context, deskOf(context), requestedNodes, anyRelease)).policy
   const { policy: played, given } = playable(signed)
-  const policy = measuring(played, weather)
-  // a selector says how many it chooses, and those are the fleet
-  const nodes = signed.who.selector === '' ? told : signed.plan.nodes
+  const policy = withLatencyMetric(played, faults)
+  // With a selector, simulate only the selected nodes.
+  const nodes = signed.who.selector === '' ? requestedNodes : signed.plan.nodes
   const plan = flags.text('plan') ?? presetFor(nodes)
-  const { partition, offlinePpm, lie, shadows } = weather
+  const { partition, offlinePpm, lie, shadows } = faults
   const cut = partition === null ? null : { ...partition }
   const lies = lie === null ? null : { ...lie }
   const looks = shadows === null ? null : { ...shadows }
@@ -62,7 +62,7 @@ export async function rehearse(context: Context): Promise<Outcome> {
     amount(nodes, 'node'),
     `plan ${plan} (${stages})`,
     `base ${formatShare(basePpm)}`,
-    ...weatherWords(weather),
+    ...weatherWords(faults),
     ...(given.length === 0 ? [] : [`given ${given.join(', ')}`])
   ]
   out.result('rehearse', facts, words.join('  '))
@@ -72,7 +72,7 @@ export async function rehearse(context: Context): Promise<Outcome> {
   const stories: Story[] = []
   for (let i = 0; i < runs; i++) {
     const story = await play(context, {
-      ...weather,
+      ...faults,
       seed: seed + i,
       nodes,
       policy,
@@ -80,7 +80,7 @@ export async function rehearse(context: Context): Promise<Outcome> {
     })
     if (story === null) return {}
     stories.push(story)
-    tell(context, story, runs)
+    reportRun(context, story, runs)
   }
   const summary = summarise(stories)
   if (runs > 1) {
@@ -108,7 +108,7 @@ async function play({ out, signal }: Context, options: WorldOptions): Promise<St
   return await playOnce(options, { signal, played })
 }
 
-function tell({ out }: Context, story: Story, runs: number): void {
+function reportRun({ out }: Context, story: Story, runs: number): void {
   const { moments, curve, ...facts } = story
   const lines = [storyLine(story)]
   if (runs === 1) {
@@ -135,8 +135,8 @@ function tell({ out }: Context, story: Story, runs: number): void {
   for (const moment of moments) out.result('moment', { ...moment }, null)
 }
 
-/** A release that answers later can only be told by a plan that looks: p95, unless it has one. */
-function measuring(policy: Policy, { effect }: Weather): Policy {
+/** Adds a p95 metric for a latency effect if the plan has no metrics. */
+function withLatencyMetric(policy: Policy, { effect }: Weather): Policy {
   if (effect.tag !== 'latency' || (metricsOf(policy) ?? []).length > 0) return policy
   const p95 = { name: 'p95', kind: 'latency', margin: 100, bad: 'up', denMin: 100 } as const
   return withExtras(policy, { metrics: [p95], stops: [] })

@@ -27,21 +27,21 @@ import { planLine, planWord } from '../show.ts'
 /** A sequence number is a u32. */
 const SEQ_MAX = 0xffff_ffff
 
-/** `propose`: a release as a request: policy judged, plan compiled, next number taken. */
+/** `propose`: drafts a release and writes its signing request. */
 export async function propose(context: Context): Promise<Outcome> {
   const { out, flags } = context
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
-  const told = context.flags.count('nodes', 1, 100_000_000)
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
+  const parsed = context.flags.count('nodes', 1, 100_000_000)
   const { nodes, doubt } =
-    told === null ? await fleetSeen(desk, believed) : { nodes: told, doubt: null }
-  const draft = proposeRelease(believed, await proposalOf(context, { desk, believed, nodes }))
+    parsed === null ? await fleetSeen(publisher, trustState) : { nodes: parsed, doubt: null }
+  const draft = proposeRelease(trustState, await proposalOf(context, { desk: publisher, believed: trustState, nodes }))
   if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'a proposal is a release')
   const { release } = draft.body
-  await judgeParams(context, desk, believed, release)
+  await validateParams(context, publisher, trustState, release)
   const path = flags.text('output') ?? `${release.channel}-${release.seq}.req`
-  await writeLine(context, desk, { path, bytes: requestOf(draft) })
-  const waits = waitsFor(believed, release)
+  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
+  const waits = waitsFor(trustState, release)
   const data = {
     request: path,
     release: draft.id,
@@ -66,114 +66,114 @@ export async function propose(context: Context): Promise<Outcome> {
     context,
     release.policy.plan.stages.map(({ bakeMs }) => bakeMs)
   )
-  // a plan file may say itself for how many it is
+  // A plan file may set its own fleet size.
   if (doubt !== null && release.policy.plan.nodes === nodes) out.warn(doubt)
-  warnShortTime(context, release.policy, desk.clock.wallMs())
+  warnShortTime(context, release.policy, publisher.clock.wallMs())
   out.note(`${wrote(context, path)}: signers review and sign it`)
   return { data }
 }
 
-/** Parameters are judged against the last release, whose code they are to run with. */
-async function judgeParams(
+/** Checks that a `params` release has the previous release's code. */
+async function validateParams(
   { out }: Context,
-  desk: Desk,
-  believed: Believed,
+  publisher: Desk,
+  trustState: Believed,
   release: Release
 ): Promise<void> {
-  if (release.kind === 'params' && !(await checkParamsOnly(desk, believed, release))) {
+  if (release.kind === 'params' && !(await checkParamsOnly(publisher, trustState, release))) {
     out.warn('the last release is not here to compare with: where code differs, nodes restart')
   }
 }
 
 async function proposalOf(
   context: Context,
-  { desk, believed, nodes }: { desk: Desk; believed: Believed; nodes: number }
+  { desk: publisher, believed: trustState, nodes }: { desk: Desk; believed: Believed; nodes: number }
 ): Promise<Proposal> {
   const { flags, args } = context
-  const plan = await readPlan(context, desk, nodes)
+  const plan = await readPlan(context, publisher, nodes)
   const channel = flags.text('channel') ?? plan.channel ?? 'stable'
   const kind = flags.choice('kind', ['params', 'code', 'stateful']) ?? plan.kind
   if (kind === null) {
     throw new OtaError('USAGE', '--kind is missing', { hint: 'params, code or stateful' })
   }
-  const supersedes = namedBy(believed, flags.text('supersedes') ?? plan.supersedes)
-  const fixes = namedBy(believed, flags.text('fixes') ?? plan.fixes)
+  const supersedes = namedBy(trustState, flags.text('supersedes') ?? plan.supersedes)
+  const fixes = namedBy(trustState, flags.text('fixes') ?? plan.fixes)
   if (supersedes !== null && fixes !== null) {
     throw new OtaError('USAGE', '--supersedes and --fixes exclude each other', {
       hint: '--fixes ends the other release too, and moves its nodes first'
     })
   }
   return {
-    ...(await readPacks(desk, args)),
+    ...(await readPacks(publisher, args)),
     channel,
     kind,
     label: flags.text('label'),
-    notes: await readNotes(desk, flags.text('notes')),
+    notes: await readNotes(publisher, flags.text('notes')),
     policy: fixes === null ? plan.policy : withFixes(plan.policy),
     supersedes,
     fixes,
-    floor: floorOf(believed, flags.text('floor') ?? plan.floor),
+    floor: floorOf(trustState, flags.text('floor') ?? plan.floor),
     drawers: flags.text('draw')?.split(',') ?? [],
     seq: flags.count('seq', 1, SEQ_MAX),
-    signed: await signedNumbers(desk, believed, channel),
-    nowMs: desk.clock.wallMs()
+    signed: await signedNumbers(publisher, trustState, channel),
+    nowMs: publisher.clock.wallMs()
   }
 }
 
-/** What keys here have signed, they sign no second time: the next numbers lie above. */
+/** Returns the highest locally signed numbers, which must not be reused. */
 async function signedNumbers(
-  desk: Desk,
+  publisher: Desk,
   { network, trust }: Believed,
   channel: string
 ): Promise<Proposal['signed']> {
   const epoch = trust?.body.epoch ?? 1
   return {
-    seq: (await highestSigned(desk, network, { tag: 'release', channel, epoch })) ?? 0,
-    draw: (await highestSigned(desk, network, { tag: 'draw' })) ?? -1
+    seq: (await highestSigned(publisher, network, { tag: 'release', channel, epoch })) ?? 0,
+    draw: (await highestSigned(publisher, network, { tag: 'draw' })) ?? -1
   }
 }
 
 /** Pack files, and at most one source file among them. */
 async function readPacks(
-  desk: Desk,
+  publisher: Desk,
   paths: readonly string[]
 ): Promise<Pick<Proposal, 'packs' | 'source'>> {
   let source: Proposal['source'] = null
   const packs: { file: PackFile; otaJson: Awaited<ReturnType<typeof readOtaJson>> }[] = []
   for (const path of paths) {
-    const bytes = await desk.disk.read(path)
+    const bytes = await publisher.disk.read(path)
     if (bytes === null) throw new OtaError('USAGE', `there is no file ${path}`)
-    const told = readSourceFile(bytes, path)
-    if (told !== null && source !== null) {
+    const parsed = readSourceFile(bytes, path)
+    if (parsed !== null && source !== null) {
       throw new OtaError('USAGE', `${path}: a release has one source`)
     }
-    source ??= told
-    if (told !== null) continue
+    source ??= parsed
+    if (parsed !== null) continue
     const file = decodePackFile(bytes, path)
-    const folder = (await knownFolder(desk, file.artifact.treeDigest)) ?? file.folder
-    packs.push({ file, otaJson: await readOtaJson(desk, folder) })
+    const folder = (await knownFolder(publisher, file.artifact.treeDigest)) ?? file.folder
+    packs.push({ file, otaJson: await readOtaJson(publisher, folder) })
   }
   return { packs, source }
 }
 
-async function readNotes(desk: Desk, path: string | null): Promise<string> {
+async function readNotes(publisher: Desk, path: string | null): Promise<string> {
   if (path === null) return ''
-  const bytes = await desk.disk.read(path)
+  const bytes = await publisher.disk.read(path)
   if (bytes === null) throw new OtaError('USAGE', `there is no file ${path}`)
   const text = typedText(bytes)
   if (typeof text === 'string') return text.normalize('NFC').trimEnd()
   throw new OtaError('USAGE', `${path}, ${slipText(text)}`, { hint: text.hint })
 }
 
-function namedBy(believed: Believed, word: string | null): Bytes | null {
-  return word === null ? null : releaseNamed(believed, word)
+function namedBy(trustState: Believed, arg: string | null): Bytes | null {
+  return arg === null ? null : releaseNamed(trustState, arg)
 }
 
 /** `self`, or the id of a release below which no node may go. */
-export function floorOf(believed: Believed, word: string | null): Floor {
-  if (word === null) return { tag: 'none' }
-  if (word === 'self') return { tag: 'self' }
-  return { tag: 'release', id: releaseNamed(believed, word) }
+export function floorOf(trustState: Believed, arg: string | null): Floor {
+  if (arg === null) return { tag: 'none' }
+  if (arg === 'self') return { tag: 'self' }
+  return { tag: 'release', id: releaseNamed(trustState, arg) }
 }
 
 /** An `end` that lies before the last stage can open leaves the fleet on two releases. */

@@ -19,32 +19,32 @@ import { commitDraft } from '../online/commit.ts'
 /** `revoke`: ends invites or single slots at once, with one enrol key. */
 export async function revoke(context: Context): Promise<Outcome> {
   const { out, args } = context
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
-  const trust = currentTrust(believed).body
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
+  const trust = currentTrust(trustState).body
   const wait = waitOf(context, 1)
-  const ended = await endedOf(desk, believed, args)
-  const nowMs = desk.clock.wallMs()
-  const drafts = ended.map((one) => draftRevoke(believed, one, nowMs))
-  const actor = await actorOf(context, desk, trust, 'enrol')
+  const targets = await parseTargets(publisher, trustState, args)
+  const nowMs = publisher.clock.wallMs()
+  const drafts = targets.map((item) => draftRevoke(trustState, item, nowMs))
+  const actor = await actorOf(context, publisher, trust, 'enrol')
   const { label } = actor
-  const names = ended.map((one) => nameOf(context, one)).join(', ')
-  const data = ended.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
+  const names = targets.map((item) => nameOf(context, item)).join(', ')
+  const data = targets.map(({ invite, slots }) => ({ invite, slots: [...slots] }))
   if (context.dryRun) return { data: { revoked: data, dryRun: true } }
   const name = escapeText(trust.name)
   await demandYes(context, `you revoke ${names} of ${name}: those nodes are no members. go on?`)
-  const key = await openActor(context, desk, actor)
+  const key = await openActor(context, publisher, actor)
   const signed: { draft: Draft; entry: Awaited<ReturnType<typeof signDraft>> }[] = []
   try {
     for (const draft of drafts) {
-      signed.push({ draft, entry: await signDraft(desk, draft, { key, trust }) })
+      signed.push({ draft, entry: await signDraft(publisher, draft, { key, trust }) })
     }
   } finally {
     wipeKey(key)
   }
   for (const { draft, entry } of signed) {
-    // asked and answered above: it acts at once
-    await commitDraft({ ...context, yes: true }, desk, {
+    // Already confirmed, so skip the countdown.
+    await commitDraft({ ...context, yes: true }, publisher, {
       draft,
       entries: [entry],
       word: 'the revoke',
@@ -57,16 +57,16 @@ export async function revoke(context: Context): Promise<Outcome> {
   return { data: { revoked: data, revokes, key: label } }
 }
 
-/** The words of the command, one entry per invite; the whole of an invite includes its slots. */
-async function endedOf(
-  desk: Desk,
-  believed: Believed,
+/** Groups the arguments by invite. A whole invite overrides its slots. */
+async function parseTargets(
+  publisher: Desk,
+  trustState: Believed,
   words: readonly string[]
 ): Promise<readonly Ended[]> {
   const found = new Map<string, { invite: Bytes; slots: Set<number>; whole: boolean }>()
-  for (const word of words) {
-    const { name, slot } = await splitWord(desk, word)
-    const { invite, slots } = await inviteNamed(desk, believed, name)
+  for (const arg of words) {
+    const { name, slot } = await splitTarget(publisher, arg)
+    const { invite, slots } = await inviteNamed(publisher, trustState, name)
     if (slot !== null && slots !== null && slot >= slots) {
       throw new OtaError('USAGE', `slot ${slot} is outside the invite, which has ${slots}`, {
         hint: `slots are 0 to ${slots - 1}`
@@ -84,29 +84,29 @@ async function endedOf(
 }
 
 /** `INVITE` or `INVITE:SLOT`; a file whose own name ends like that is the whole of its invite. */
-async function splitWord(
-  desk: Desk,
-  word: string
+async function splitTarget(
+  publisher: Desk,
+  arg: string
 ): Promise<{ readonly name: string; readonly slot: number | null }> {
-  const match = /^(.+):(\d{1,5})$/.exec(word)
-  if (match === null || (await desk.disk.stat(word)) !== null) return { name: word, slot: null }
+  const match = /^(.+):(\d{1,5})$/.exec(arg)
+  if (match === null || (await publisher.disk.stat(arg)) !== null) return { name: arg, slot: null }
   const slot = Number(match[2])
   if (slot > 65_535) throw new OtaError('USAGE', `there is no slot ${slot}`)
   return { name: match[1] ?? '', slot }
 }
 
-/** The invite in a file, one made here by the beginning of its key, or any by its whole key. */
+/** Resolves an invite file, a full key, or the key prefix of a locally issued invite. */
 async function inviteNamed(
-  desk: Desk,
-  believed: Believed,
+  publisher: Desk,
+  trustState: Believed,
   name: string
 ): Promise<{ readonly invite: Bytes; readonly slots: number | null }> {
-  if ((await desk.disk.stat(name)) !== null || name.includes('/') || name.includes('.')) {
-    const invite = await readInvite(desk.disk, name)
-    if (equal(invite.network, believed.network)) return invite
+  if ((await publisher.disk.stat(name)) !== null || name.includes('/') || name.includes('.')) {
+    const invite = await readInvite(publisher.disk, name)
+    if (equal(invite.network, trustState.network)) return invite
     throw new OtaError('WRONG_NETWORK', `${name} invites to another network than this home's`)
   }
-  const own = (await keptInvites(desk)).filter((one) => equal(one.network, believed.network))
+  const own = (await keptInvites(publisher)).filter((item) => equal(item.network, trustState.network))
   if (/^[a-z0-9]{52}$/.test(name) && !own.some(({ invite }) => equal(invite, fromName(name)))) {
     return { invite: fromName(name), slots: null }
   }
@@ -115,8 +115,8 @@ async function inviteNamed(
     own.map(({ invite }) => invite),
     'invite made here'
   )
-  const kept = own.find(({ invite }) => equal(invite, key))
-  return { invite: key, slots: kept?.slots ?? null }
+  const stored = own.find(({ invite }) => equal(invite, key))
+  return { invite: key, slots: stored?.slots ?? null }
 }
 
 function nameOf({ out }: Context, { invite, slots }: Ended): string {

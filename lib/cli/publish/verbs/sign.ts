@@ -1,3 +1,4 @@
+/** The `review`, `sign`, `verify` and `commit` commands. */
 import type { Bytes } from '../../../base/bytes.ts'
 import { OtaError } from '../../../base/errors.ts'
 import type { Entry } from '../../../records/authority/statement.ts'
@@ -23,35 +24,35 @@ import { tallyData } from '../tally-data.ts'
 
 /** `review`: everything a request says, decoded from the bytes that will be signed. */
 export async function review(context: Context): Promise<Outcome> {
-  const looked = await lookAt(context, await opened(context))
-  return { data: looked.data }
+  const reviewed = await lookAt(context, await loadDraft(context))
+  return { data: reviewed.data }
 }
 
 /** `sign`: the review once more, a question, and one answer file per key. */
 export async function sign(context: Context): Promise<Outcome> {
   const { flags } = context
-  const all = await opened(context)
-  const { desk, draft, trust } = all
-  const looked = await lookAt(context, all)
-  const keys = await keysFor(desk, draft, { trust, label: flags.text('key') })
+  const all = await loadDraft(context)
+  const { desk: publisher, draft, trust } = all
+  const reviewed = await lookAt(context, all)
+  const keys = await keysFor(publisher, draft, { trust, label: flags.text('key') })
   const named = flags.text('output')
   if (named !== null && keys.length > 1) {
     throw new OtaError('USAGE', `${keys.length} keys here have a part in it, -o names one file`, {
       hint: `name one with --key: ${keys.map(({ label }) => label).join(', ')}`
     })
   }
-  await demandYes(context, `you sign: ${looked.sentence}. go on?`)
+  await demandYes(context, `you sign: ${reviewed.sentence}. go on?`)
   const files = keys.map(({ label }) => named ?? `${baseOf(context.args[0] ?? '')}.${label}.sig`)
   if (context.dryRun) return { data: { [draft.body.tag]: draft.id, files } }
   const entries = await signAll(context, all, { keys, files })
-  if (flags.has('append')) await appendOwn(context, desk, draft, entries)
+  if (flags.has('append')) await appendOwn(context, publisher, draft, entries)
   return { data: { [draft.body.tag]: draft.id, files } }
 }
 
 /** Signs with one key after the other; each answer is on disk before the next is asked for. */
 async function signAll(
   context: Context,
-  { desk, draft, trust, named }: Opened,
+  { desk: publisher, draft, trust, named }: LoadedDraft,
   { keys, files }: { readonly keys: readonly KeyInfo[]; readonly files: readonly string[] }
 ): Promise<readonly Entry[]> {
   const entries: Entry[] = [...draft.statement.entries]
@@ -60,16 +61,16 @@ async function signAll(
     for (const [index, info] of keys.entries()) {
       const path = files[index] ?? ''
       const draws = isNamedDrawer(draft, info.key)
-      const key = await openKey(context, desk, info, { passphrases, draws })
+      const key = await openKey(context, publisher, info, { passphrases, draws })
       try {
-        const entry = await signDraft(desk, draft, { key, trust: named })
+        const entry = await signDraft(publisher, draft, { key, trust: named })
         entries.push(entry)
         const answer = encodeAnswer({ statement: draft.id, entry })
-        await writeLine(context, desk, { path, bytes: answer })
+        await writeLine(context, publisher, { path, bytes: answer })
       } finally {
         wipeKey(key)
       }
-      sayPlace(context, { draft, trust, named }, { entries, info, path })
+      reportSignature(context, { draft, trust, named }, { entries, info, path })
     }
     return entries
   } finally {
@@ -77,23 +78,23 @@ async function signAll(
   }
 }
 
-/** Where the statement stands with this signature, or why it counts for nothing yet. */
-function sayPlace(
+/** Reports progress towards the quorum, or why the signature does not count yet. */
+function reportSignature(
   context: Context,
-  { draft, trust, named }: Pick<Opened, 'draft' | 'trust' | 'named'>,
+  { draft, trust, named }: Pick<LoadedDraft, 'draft' | 'trust' | 'named'>,
   { entries, info, path }: { entries: readonly Entry[]; info: KeyInfo; path: string }
 ): void {
   const { out } = context
   const count = tally(draft, entries, { trust, named })
   const side = shortest(count)
-  const mine = trust === null || hasPart(draft, trust, info.key)
-  const place = side === null || !mine ? '' : `  signature ${side.have} of ${side.need}`
-  const data = { ...tallyData(draft, count), key: info.label, file: path, counts: mine }
+  const counts = trust === null || hasPart(draft, trust, info.key)
+  const place = side === null || !counts ? '' : `  signature ${side.have} of ${side.need}`
+  const data = { ...tallyData(draft, count), key: info.label, file: path, counts }
   out.result('sign', data, `${wrote(context, path)}${place}`)
   if (trust === null) {
     out.note('trust unknown here: whoever commits it sees whether this key counts')
   }
-  if (mine) return
+  if (counts) return
   const version = trust?.version ?? 0
   out.warn(`"${info.label}" has no part under trust ${version}: it counts once a trust lists it`)
   out.note(`give ${path} to the commit of that trust: ota-publish trust commit REQ SIG... ${path}`)
@@ -101,8 +102,8 @@ function sayPlace(
 
 /** `verify`: who signed, who is missing; exit 10 while it is not enough. */
 export async function verify(context: Context): Promise<Outcome> {
-  const { desk, draft, believed, trust, named } = await opened(context)
-  const { own } = await answersOf(context, desk, draft, believed)
+  const { desk: publisher, draft, believed: trustState, trust, named } = await loadDraft(context)
+  const { own } = await answersOf(context, publisher, draft, trustState)
   const count = tally(draft, [...draft.statement.entries, ...own], { trust, named })
   const data = tallyData(draft, count)
   const lines = count.sides.map(({ of, have, need, signers }) => {
@@ -116,20 +117,20 @@ export async function verify(context: Context): Promise<Outcome> {
   return { data }
 }
 
-/** `commit`: what a quorum signed goes out. */
+/** `commit`: publishes a statement that has its quorum. */
 export async function commit(context: Context): Promise<Outcome> {
   const { flags } = context
-  const { desk, draft, believed } = await opened(context)
+  const { desk: publisher, draft, believed: trustState } = await loadDraft(context)
   const wait = waitOf(context, 2)
   const dropped = flags.list('drop')
   if (dropped.length > 0 && draft.body.tag !== 'trust') {
     throw new OtaError('USAGE', `--drop goes with a trust, this is ${nameOf(draft)}`)
   }
-  const givenUp = believed === null ? [] : dropped.map((word) => releaseNamed(believed, word))
-  const { own, releases } = await answersOf(context, desk, draft, believed)
-  // Only this one of the four goes online.
+  const givenUp = trustState === null ? [] : dropped.map((arg) => releaseNamed(trustState, arg))
+  const { own, releases } = await answersOf(context, publisher, draft, trustState)
+  // Imported lazily because it loads the network stack.
   const { commitDraft } = await import('../online/commit.ts')
-  return await commitDraft(context, desk, {
+  return await commitDraft(context, publisher, {
     draft,
     entries: [...draft.statement.entries, ...own],
     word: context.args[0] ?? 'REQ',
@@ -138,52 +139,52 @@ export async function commit(context: Context): Promise<Outcome> {
   })
 }
 
-interface Opened {
+interface LoadedDraft {
   readonly desk: Desk
   readonly believed: Believed | null
   readonly draft: Draft
-  /** Whose keys count; null: nobody here can say. */
+  /** Null if the trust is unknown. */
   readonly trust: Trust | null
-  /** The one the draft names, under which draws are judged. */
+  /** The trust the draft references, used to validate draws. */
   readonly named: Trust | null
 }
 
-async function opened(context: Context): Promise<Opened> {
-  const desk = deskOf(context)
-  const authority = await openAuthority(desk)
-  const believed = authority?.believed ?? null
-  const draft = await readDraft(desk, context.args[0] ?? '', believed)
-  const trust = await trustFor(desk, draft, believed)
-  return { desk, believed, draft, trust, named: await trustNamed(desk, draft, believed) }
+async function loadDraft(context: Context): Promise<LoadedDraft> {
+  const publisher = deskOf(context)
+  const authority = await openAuthority(publisher)
+  const trustState = authority?.believed ?? null
+  const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
+  const trust = await trustFor(publisher, draft, trustState)
+  return { desk: publisher, believed: trustState, draft, trust, named: await trustNamed(publisher, draft, trustState) }
 }
 
 async function answersOf(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
-  believed: Believed | null
+  trustState: Believed | null
 ): Promise<Answers> {
-  return await readAnswers(desk, context.args.slice(1), draft, heldReleases(believed))
+  return await readAnswers(publisher, context.args.slice(1), draft, heldReleases(trustState))
 }
 
-function heldReleases(believed: Believed | null): readonly KnownRelease[] {
-  if (believed === null) return []
-  const ids: readonly Bytes[] = [...believed.held.values()].map(({ any }) => any.known.id)
-  return ids.map((id) => releaseOf(believed, id)).filter((known) => known !== null)
+function heldReleases(trustState: Believed | null): readonly KnownRelease[] {
+  if (trustState === null) return []
+  const ids: readonly Bytes[] = [...trustState.held.values()].map(({ any }) => any.known.id)
+  return ids.map((id) => releaseOf(trustState, id)).filter((known) => known !== null)
 }
 
 /** `--append`: the answer travels on the signer's own feed too. */
 async function appendOwn(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   draft: Draft,
   entries: readonly Entry[]
 ): Promise<void> {
   const { appendAnswer } = await import('../online/append.ts')
-  const feeds = await appendAnswer(context, desk, draft, entries)
+  const feeds = await appendAnswer(context, publisher, draft, entries)
   context.out.note(`appended to ${amount(feeds, 'own feed')}: keep ota-publish seed running`)
 }
 
-function baseOf(word: string): string {
-  return word === '-' ? 'request' : word.replace(/\.req$/, '')
+function baseOf(arg: string): string {
+  return arg === '-' ? 'request' : arg.replace(/\.req$/, '')
 }

@@ -24,36 +24,35 @@ import { findSecrets } from '../../../publish/secrets.ts'
 import { noteExcluded, warnOfSecrets } from '../secret-warnings.ts'
 
 /**
- * `pack --source DIR` and `pack --git REPO`: the bundle of a source and what a release says of it.
- * It is opened as every builder will open it, so that what cannot be built is refused here; with
- * `--into` it is built too, and the tree is what `pack DIR` then takes.
+ * `pack --source` and `pack --git`: bundles a source and validates it as builders will. `--into`
+ * also builds it.
  */
 export async function packFromSource(context: Context): Promise<Outcome> {
   const { out, flags } = context
   const from = bundleFrom(context)
-  const desk = deskOf(context)
+  const publisher = deskOf(context)
   const into = flags.text('into')
   const jail = await needJail()
-  return await withWork(desk, async (work) => {
+  return await withTempFolder(publisher, async (work) => {
     const bundle = `${work}/bundle`
     out.progress('bundling', from.tag === 'git' ? from.repository : from.folder)
-    const excluded = await excludedFrom(context, desk, from)
+    const excluded = await excludedFrom(context, publisher, from)
     await makeBundle(from, { file: bundle, excluded, scratch: `${work}/scratch` })
-    const shop = { bundle, folder: `${work}/shop`, jail }
-    const { source, opened } = await packSource(desk, shop).catch((error: unknown) => {
-      throw from.tag === 'git' ? ofCommit(error) : error
+    const workspace = { bundle, folder: `${work}/shop`, jail }
+    const { source, opened } = await packSource(publisher, workspace).catch((error: unknown) => {
+      throw from.tag === 'git' ? addCommitHint(error) : error
     })
     const { tree, manifest } = opened.checkout
-    const secrets = await findSecrets(desk.disk, tree, manifest)
-    if (!context.dryRun) await keepSource(desk, source, { bundle, tree })
+    const secrets = await findSecrets(publisher.disk, tree, manifest)
+    if (!context.dryRun) await keepSource(publisher, source, { bundle, tree })
     const built =
       into === null
         ? null
-        : await telling(context, async () => {
-            return await buildInto(context, desk, { jail, work, source, into })
+        : await withBuildOutput(context, async () => {
+            return await buildInto(context, publisher, { jail, work, source, into })
           })
     const path = flags.text('output') ?? `source-${source.commit.slice(0, 8)}.source`
-    await writePaper(context, desk, { path, bytes: encodeSourceFile(source) })
+    await writePaper(context, publisher, { path, bytes: encodeSourceFile(source) })
     const data = { ...sourceData(source), ...recipeData(opened.recipe), source: path, ...built }
     const size = formatSize(source.core.bytes)
     const ids = `listing ${out.id(source.listingHash)}  core ${out.id(source.core.key)}`
@@ -85,19 +84,19 @@ async function excludedFrom(
   return excluded
 }
 
-/** What a failed step said is shown, as its last line alone seldom says why. */
-async function telling<T>({ out }: Context, build: () => Promise<T>): Promise<T> {
+/** Prints the full output of a failed build step. */
+async function withBuildOutput<T>({ out }: Context, build: () => Promise<T>): Promise<T> {
   try {
     return await build()
   } catch (error) {
-    const said = isOtaError(error, 'CANNOT_BUILD') ? error.facts['output'] : null
-    if (typeof said === 'string') for (const line of said.split('\n')) out.note(escapeText(line))
+    const output = isOtaError(error, 'CANNOT_BUILD') ? error.facts['output'] : null
+    if (typeof output === 'string') for (const line of output.split('\n')) out.note(escapeText(line))
     throw error
   }
 }
 
-/** People correct a file and try again: only what is committed counts. */
-function ofCommit(error: unknown): unknown {
+/** Adds a hint that uncommitted fixes have no effect. */
+function addCommitHint(error: unknown): unknown {
   if (!isOtaError(error, 'BAD_TREE') && !isOtaError(error, 'DEPENDENCY_DRIFT')) return error
   const { code, message, hint, facts } = error
   const more = 'only what is committed counts'
@@ -115,11 +114,11 @@ function ofCommit(error: unknown): unknown {
  */
 export async function withRecipe<T>(
   context: Context,
-  desk: Desk,
-  wish: { readonly source: Source | null; readonly authority: Authority },
+  publisher: Desk,
+  request: { readonly source: Source | null; readonly authority: Authority },
   use: (folder: string) => Promise<T>
 ): Promise<T> {
-  const { source, authority } = wish
+  const { source, authority } = request
   const { out, signal } = context
   if (source === null) {
     throw new OtaError('USAGE', 'the release carries no source to build', {
@@ -127,25 +126,25 @@ export async function withRecipe<T>(
     })
   }
   const jail = await needJail()
-  return await withWork(desk, async (work) => {
-    const bundle = (await knownBundle(desk, source)) ?? `${work}/bundle`
-    if (bundle.startsWith(work)) await fetchBundle(context, desk, { source, authority, bundle })
-    const shop = { disk: desk.disk, jail, folder: `${work}/shop`, signal }
+  return await withTempFolder(publisher, async (work) => {
+    const bundle = (await knownBundle(publisher, source)) ?? `${work}/bundle`
+    if (bundle.startsWith(work)) await fetchBundle(context, publisher, { source, authority, bundle })
+    const workspace = { disk: publisher.disk, jail, folder: `${work}/shop`, signal }
     try {
       out.progress('opening', source.commit)
-      const opened = await openSource(shop, bundle, source)
+      const opened = await openSource(workspace, bundle, source)
       out.progress('building', source.commit)
-      const folder = await telling(context, async () => await buildSource(shop, opened))
+      const folder = await withBuildOutput(context, async () => await buildSource(workspace, opened))
       return await use(folder)
     } finally {
-      await closeWorkshop(shop)
+      await closeWorkshop(workspace)
     }
   })
 }
 
 async function fetchBundle(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   {
     source,
     authority,
@@ -156,21 +155,21 @@ async function fetchBundle(
     readonly bundle: string
   }
 ): Promise<void> {
-  const network = context.flags.has('alone') ? null : await networkOf(context, desk)
-  await atStation(context, { desk, authority, network }, async (station) => {
+  const network = context.flags.has('alone') ? null : await networkOf(context, publisher)
+  await atStation(context, { desk: publisher, authority, network }, async (peer) => {
     context.out.progress('fetching the source', formatSize(source.core.bytes))
     const late = AbortSignal.timeout(context.timeoutMs ?? 10 * MINUTE)
     const signal = AbortSignal.any([context.signal, late])
-    await station.store.fetchCore(source.core, { signal })
-    const blocks = station.store.blocks(source.core)
-    await writeSource(desk.disk, bundle, { source, blocks })
+    await peer.store.fetchCore(source.core, { signal })
+    const blocks = peer.store.blocks(source.core)
+    await writeSource(publisher.disk, bundle, { source, blocks })
   })
 }
 
 /** Builds twice as a builder would: the tree is used only if it comes out equal. */
 async function buildInto(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   build: {
     readonly jail: Jail
     readonly work: string
@@ -182,9 +181,9 @@ async function buildInto(
   const platform = thisPlatform()
   const { signal } = context
   const bundle = `${work}/bundle`
-  const first = { disk: desk.disk, jail, folder: `${work}/first`, signal }
+  const first = { disk: publisher.disk, jail, folder: `${work}/first`, signal }
   context.out.progress('building', source.commit)
-  const pack = await packOnce(desk, first, { bundle, source, platform })
+  const pack = await packOnce(publisher, first, { bundle, source, platform })
   const { treeDigest, entries, bytes, core } = pack
   const artifact: Artifact = {
     component: '',
@@ -196,21 +195,21 @@ async function buildInto(
     patch: null
   }
   context.out.progress('building again', source.commit)
-  const second = { disk: desk.disk, jail, folder: `${work}/second`, signal }
+  const second = { disk: publisher.disk, jail, folder: `${work}/second`, signal }
   await buildRelease(second, { source, bundle, artifact, into: absolute(into) })
   return { into, treeDigest }
 }
 
 async function packOnce(
   { disk }: Desk,
-  shop: Workshop,
+  workspace: Workshop,
   what: { readonly bundle: string; readonly source: Source; readonly platform: string }
 ): Promise<Pack> {
   try {
-    const opened = await openSource(shop, what.bundle, what.source)
-    return await packBuilt(disk, await buildSource(shop, opened), what.platform)
+    const opened = await openSource(workspace, what.bundle, what.source)
+    return await packBuilt(disk, await buildSource(workspace, opened), what.platform)
   } finally {
-    await closeWorkshop(shop)
+    await closeWorkshop(workspace)
   }
 }
 
@@ -234,14 +233,14 @@ function bundleFrom({ flags, args }: Context): BundleFrom {
   throw new OtaError('USAGE', '--into goes with --source DIR or --git REPO')
 }
 
-/** A folder of this home that is gone afterwards, whatever happened. */
-async function withWork<T>(desk: Desk, run: (work: string) => Promise<T>): Promise<T> {
-  const random = toHex(desk.dice.fill(alloc(8)))
-  const work = `${desk.places.home}/work/${random}`
-  await desk.disk.makeFolder(work, 0o700)
+/** Runs with a temporary folder that is always removed. */
+async function withTempFolder<T>(publisher: Desk, run: (work: string) => Promise<T>): Promise<T> {
+  const random = toHex(publisher.dice.fill(alloc(8)))
+  const work = `${publisher.places.home}/work/${random}`
+  await publisher.disk.makeFolder(work, 0o700)
   try {
     return await run(work)
   } finally {
-    await desk.disk.remove(work)
+    await publisher.disk.remove(work)
   }
 }

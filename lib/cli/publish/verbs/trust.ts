@@ -27,11 +27,11 @@ import { roleName, trustChanges, trustLines } from '../review/trust.ts'
 const EXPIRES_MS = 365 * DAY
 const FEEDS_MAX = 4
 
-/** `trust show`: who may do what now. */
+/** `trust show`: prints the current roles and thresholds. */
 export async function trustShow(context: Context): Promise<Outcome> {
-  const { believed } = await needAuthority(deskOf(context))
-  const { body, id } = currentTrust(believed)
-  const join = formatJoin(believed.network, { version: body.version, id })
+  const { believed: trustState } = await needAuthority(deskOf(context))
+  const { body, id } = currentTrust(trustState)
+  const join = formatJoin(trustState.network, { version: body.version, id })
   const roles = body.roles.map(({ role, threshold, members }) => ({
     role: roleName(role),
     threshold,
@@ -46,63 +46,63 @@ export async function trustShow(context: Context): Promise<Outcome> {
 
 /** `trust propose`: the next trust as a request; the root keys of both trusts sign it. */
 export async function trustPropose(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
   const { flags } = context
   const add = []
-  for (const text of flags.list('add')) add.push(await newcomer(desk, text))
+  for (const text of flags.list('add')) add.push(await newcomer(publisher, text))
   const drop = flags.list('drop').map((text) => {
     const { role, value } = pair(text, '--drop ROLE=LABEL')
     return { role, label: value }
   })
   const feeds = feedsOf(context)
-  return await draft(context, { desk, believed }, { add, drop, feeds })
+  return await draft(context, { desk: publisher, believed: trustState }, { add, drop, feeds })
 }
 
-/** `trust rotate`: one signer goes from every role, and another comes in the same ones. */
+/** `trust rotate`: replaces a signer in every role. */
 export async function trustRotate(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
-  const { body } = currentTrust(believed)
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
+  const { body } = currentTrust(trustState)
   const label = context.flags.need('drop')
-  const card = await readCard(desk, context.flags.need('add'))
+  const card = await readCard(publisher, context.flags.need('add'))
   const feeds = feedsOf(context) ?? feedsWith(context, body.feeds, card)
-  return await draft(context, { desk, believed }, { ...replaceSigner(body, label, card), feeds })
+  return await draft(context, { desk: publisher, believed: trustState }, { ...replaceSigner(body, label, card), feeds })
 }
 
-/** `trust revoke`: a signer goes from every role, and nobody comes. */
+/** `trust revoke`: removes signers from every role. */
 export async function trustRevoke(context: Context): Promise<Outcome> {
-  const desk = deskOf(context)
-  const { believed } = await needAuthority(desk)
-  const { body } = currentTrust(believed)
+  const publisher = deskOf(context)
+  const { believed: trustState } = await needAuthority(publisher)
+  const { body } = currentTrust(trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
-  return await draft(context, { desk, believed }, { add: [], drop, feeds: feedsOf(context) })
+  return await draft(context, { desk: publisher, believed: trustState }, { add: [], drop, feeds: feedsOf(context) })
 }
 
 type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>
 
 async function draft(
   context: Context,
-  { desk, believed }: { readonly desk: Desk; readonly believed: Believed },
+  { desk: publisher, believed: trustState }: { readonly desk: Desk; readonly believed: Believed },
   moves: Moves
 ): Promise<Outcome> {
   const { flags, out } = context
-  const before = currentTrust(believed).body
-  const request = proposeTrust(believed, {
+  const before = currentTrust(trustState).body
+  const request = proposeTrust(trustState, {
     ...moves,
     need: flags.list('need').map(needOf),
     number: flags.count('number', 1, Number.MAX_SAFE_INTEGER),
-    signed: (await highestSigned(desk, believed.network, { tag: 'trust' })) ?? 0,
+    signed: (await highestSigned(publisher, trustState.network, { tag: 'trust' })) ?? 0,
     raiseEpoch: flags.has('raise-epoch'),
     protocol: flags.count('protocol', 1, 255),
     expiresMs: flags.duration('expires') ?? EXPIRES_MS,
     allowSplit: flags.has('allow-split'),
-    nowMs: desk.clock.wallMs()
+    nowMs: publisher.clock.wallMs()
   })
   if (request.body.tag !== 'trust') throw new OtaError('INTERNAL', 'a rotation is a trust')
   const next = request.body.trust
   const path = flags.text('output') ?? `t${next.version}.req`
-  await writeLine(context, desk, { path, bytes: requestOf(request) })
+  await writeLine(context, publisher, { path, bytes: requestOf(request) })
   const data = {
     trust: request.id,
     version: next.version,
@@ -121,7 +121,7 @@ function feedsOf({ flags }: Context): readonly Bytes[] | null {
   return feeds.length === 0 ? null : feeds.map(fromName)
 }
 
-/** A trust does not say whose feed is whose, so a newcomer's is added while there is room. */
+/** A trust does not record feed owners, so the new feed is added if there is room. */
 function feedsWith({ out }: Context, feeds: readonly Bytes[], card: Card): readonly Bytes[] | null {
   if (feeds.length < FEEDS_MAX) return [...feeds, card.feed]
   out.warn(`the feeds stay as they are, without that of ${card.label}: name them all with --feed`)
@@ -139,16 +139,16 @@ function needOf(text: string): Rotation['need'][number] {
 }
 
 /** `ROLE=CARD`, and `build=ORG=CARD`: a builder attests for an organisation. */
-async function newcomer(desk: Desk, text: string): Promise<Rotation['add'][number]> {
+async function newcomer(publisher: Desk, text: string): Promise<Rotation['add'][number]> {
   const { role, value } = pair(text, '--add ROLE=CARD')
-  if (role !== 'build') return { role, card: await readCard(desk, value), organisation: null }
+  if (role !== 'build') return { role, card: await readCard(publisher, value), organisation: null }
   const at = value.indexOf('=')
   if (at < 1 || at === value.length - 1) {
     throw new OtaError('USAGE', `--add ${text}: a builder needs an organisation`, {
       hint: 'write it as --add build=ORG=CARD'
     })
   }
-  const card = await readCard(desk, value.slice(at + 1))
+  const card = await readCard(publisher, value.slice(at + 1))
   return { role, card, organisation: value.slice(0, at) }
 }
 

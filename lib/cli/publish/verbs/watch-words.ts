@@ -1,3 +1,4 @@
+/** Formats rollout and beacon status for `watch`. */
 import { DAY } from '../../../base/units.ts'
 import type { Trust } from '../../../records/authority/trust.ts'
 import { toShortName } from '../../../trust/names.ts'
@@ -75,7 +76,6 @@ function disputesOf({ attested }: Row) {
   return attested.flatMap(({ conflicts }) => conflicts)
 }
 
-/** What ends a halted rollout for good, as it is typed. */
 export function abortCommand(row: Row): string {
   return `ota-publish abort ${toShortName(row.release.id)} --reason "${haltWords(row)}"`
 }
@@ -128,7 +128,7 @@ export function linesOf(context: Context, row: Row): readonly string[] {
   return [parts.join('  ') + reasons, ...assentLines(row), ...againstLines(context, row)]
 }
 
-/** What others than the signers say of it; nothing where nobody was asked. */
+/** Shows any shadow results, votes and endorsement. */
 function assentLines({ assent: { shadows, votes, endorsement } }: Row): readonly string[] {
   const lines: string[] = []
   if (shadows !== null) {
@@ -164,7 +164,7 @@ export function wordData({ freshness, claim }: Word): { readonly [key: string]: 
   return { state: freshness.state, ageMs: age, claim: named }
 }
 
-/** What beacons say in one sentence; without them the expiry of the trust is all there is. */
+/** Describes freshness, or trust expiry if there are no beacons. */
 export function wordLine({ freshness, claim }: Word, trust: Trust | null, nowMs: number): string {
   const days = trust === null ? 0 : Math.floor((trust.expiresMs - nowMs) / DAY)
   const none = `freshness none: no beacon, trust expires in ${amount(days, 'day')}`

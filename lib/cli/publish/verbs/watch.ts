@@ -17,57 +17,56 @@ import { networkOf } from '../online/network.ts'
 import { Sight, type Row } from '../online/sight.ts'
 import { abortCommand, dataOf, haltWords, linesOf, wordData, wordLine } from './watch-words.ts'
 
-const AGAIN_MS = SECOND
+const POLL_MS = SECOND
 
 /**
- * `watch`: a peer that installs nothing, holds no slot and reports nothing; it draws what the
- * evidence it was given says of each channel. `--once`: one look, when two rounds with peers are
- * through or `--timeout` (10 s) is over; it ends with 0 whatever it saw, the state is in the data.
+ * `watch`: shows each channel's rollout as a read-only peer. `--once` prints after the initial sync
+ * or timeout and exits 0 regardless of state.
  */
 export async function watch(context: Context): Promise<Outcome> {
   const { signal, flags } = context
-  const desk = deskOf(context)
-  const authority = await needAuthority(desk)
+  const publisher = deskOf(context)
+  const authority = await needAuthority(publisher)
   const about =
     context.args[0] === undefined ? null : releaseNamed(authority.believed, context.args[0])
-  const shown = new Shown(context, desk, authority)
+  const printer = new StatusPrinter(context, publisher, authority)
   const asked = new Set<string>()
-  const network = await networkOf(context, desk)
-  return await atStation(context, { desk, authority, network }, async (station) => {
-    const sight = new Sight(desk, authority, station)
-    await firstLook(context, desk, station)
+  const network = await networkOf(context, publisher)
+  return await atStation(context, { desk: publisher, authority, network }, async (peer) => {
+    const observer = new Sight(publisher, authority, peer)
+    await firstLook(context, publisher, peer)
     do {
-      const rows = sight.look().filter(({ release }) => about === null || equal(about, release.id))
-      const data = shown.tell(rows, sight)
+      const rows = observer.look().filter(({ release }) => about === null || equal(about, release.id))
+      const data = printer.tell(rows, observer)
       if (flags.has('once')) return { data }
       for (const row of rows) {
         if (!isOpenHalt(row) || asked.has(toHex(row.release.id))) continue
         asked.add(toHex(row.release.id))
-        await offerAbort(context, desk, authority, row)
+        await offerAbort(context, publisher, authority, row)
       }
-      await sleep(desk.clock, AGAIN_MS, signal)
+      await sleep(publisher.clock, POLL_MS, signal)
     } while (!signal.aborted)
     return {}
   })
 }
 
-/** What was shown last, so that only news is shown. */
-class Shown {
+/** Prints status only when it changes. */
+class StatusPrinter {
   readonly #context: Context
-  readonly #desk: Desk
+  readonly #publisher: Desk
   readonly #authority: Authority
   #rows = ''
-  #word = ''
+  #freshness = ''
 
-  constructor(context: Context, desk: Desk, authority: Authority) {
+  constructor(context: Context, publisher: Desk, authority: Authority) {
     this.#context = context
-    this.#desk = desk
+    this.#publisher = publisher
     this.#authority = authority
   }
 
-  tell(rows: readonly Row[], sight: Sight) {
+  tell(rows: readonly Row[], observer: Sight) {
     const { out, flags } = this.#context
-    const word = sight.freshness()
+    const beacons = observer.freshness()
     const trust = this.#authority.believed.trust?.body ?? null
     const lines = rows.map((row) => linesOf(this.#context, row))
     if (lines.flat().join('\n') !== this.#rows) {
@@ -77,14 +76,14 @@ class Shown {
         if (isOpenHalt(row) && !this.#mayAsk()) out.note(`next: ${abortCommand(row)}`)
       }
     }
-    const said = `${word.freshness.state} ${word.claim?.code ?? ''} ${word.claim?.by.join() ?? ''}`
-    if (said !== this.#word) {
-      this.#word = said
-      const line = wordLine(word, trust, this.#desk.clock.wallMs())
-      out.result('freshness', wordData(word), line)
+    const summary = `${beacons.freshness.state} ${beacons.claim?.code ?? ''} ${beacons.claim?.by.join() ?? ''}`
+    if (summary !== this.#freshness) {
+      this.#freshness = summary
+      const line = wordLine(beacons, trust, this.#publisher.clock.wallMs())
+      out.result('freshness', wordData(beacons), line)
     }
     if (flags.has('once') && rows.length === 0) out.note('no release is admitted yet')
-    return { rollouts: rows.map(dataOf), freshness: wordData(word) }
+    return { rollouts: rows.map(dataOf), freshness: wordData(beacons) }
   }
 
   #mayAsk(): boolean {
@@ -101,18 +100,18 @@ function hasTerminal({ terminal, out }: Context): boolean {
 }
 
 /**
- * A halt stops, only a quorum takes back beyond a tenth of the fleet: on a terminal the abort is
- * drafted, reviewed and signed here, and who is asked next is said. Elsewhere nothing is asked.
+ * On a terminal, offers to draft and sign an abort. Beyond a tenth of the fleet, only a quorum can
+ * roll back a halted release.
  */
 export async function offerAbort(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   authority: Authority,
   row: Row
 ): Promise<void> {
   if (!hasTerminal(context)) return
   const { out } = context
-  const { believed } = authority
+  const { believed: trustState } = authority
   const { release, view } = row
   const what = `release ${out.id(release.id)} "${escapeText(release.body.label)}"`
   const reasons = view.reasons.length === 0 ? '' : ` (${view.reasons.join('; ')})`
@@ -121,7 +120,7 @@ export async function offerAbort(
     out.note(`later: ${abortCommand(row)}`)
     return
   }
-  const draft = draftControl(believed, release, {
+  const draft = draftControl(trustState, release, {
     action: 'abort',
     reason: haltWords(row),
     floor: { tag: 'none' },
@@ -129,10 +128,10 @@ export async function offerAbort(
     lifts: [],
     inForce: [],
     exclude: [],
-    nowMs: desk.clock.wallMs()
+    nowMs: publisher.clock.wallMs()
   })
   const path = `abort-${out.id(release.id)}.req`
-  await writeLine(context, desk, { path, bytes: requestOf(draft) })
+  await writeLine(context, publisher, { path, bytes: requestOf(draft) })
   out.note(wrote(context, path))
   const files = await signHere(context, path)
   out.result(
@@ -140,10 +139,10 @@ export async function offerAbort(
     { release: release.id, control: draft.id, request: path, files: [...files] },
     null
   )
-  await sayWhoIsNext(context, desk, { draft, path, files, authority })
+  await printNextSteps(context, publisher, { draft, path, files, authority })
 }
 
-/** The answers made here; none when this person has no part in it or let it be. */
+/** Returns the answer files written; none if the user cannot or does not sign. */
 async function signHere(context: Context, path: string): Promise<readonly string[]> {
   const { sign } = await import('./sign.ts')
   try {
@@ -151,7 +150,7 @@ async function signHere(context: Context, path: string): Promise<readonly string
     const files = typeof data === 'object' && data !== null && 'files' in data ? data['files'] : []
     return Array.isArray(files) ? files.filter((file) => typeof file === 'string') : []
   } catch (error) {
-    // a watcher goes on: who may not sign can still pass the request on
+    // Keep watching; the request can still be sent to other signers.
     if (!isOtaError(error)) throw error
     context.out.warn(error.hint === null ? error.message : `${error.message}: ${error.hint}`)
     return []
@@ -165,14 +164,14 @@ interface Signed {
   readonly authority: Authority
 }
 
-async function sayWhoIsNext(
+async function printNextSteps(
   context: Context,
-  desk: Desk,
+  publisher: Desk,
   { draft, path, files, authority }: Signed
 ): Promise<void> {
   const trust = authority.believed.trust?.body ?? null
   const given = context.dryRun ? [] : files
-  const { own: entries } = await readAnswers(desk, given, draft, [])
+  const { own: entries } = await readAnswers(publisher, given, draft, [])
   const side = shortest(tally(draft, entries, { trust }))
   if (side === null) throw new OtaError('TRUST_GAP', `${nameOf(draft)} names an unknown trust`)
   const answers = files.length === 0 ? 'SIG...' : files.join(' ')
