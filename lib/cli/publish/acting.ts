@@ -33,7 +33,11 @@ export function waitOf({ flags }: Context, fallback: number): 'alone' | number {
 }
 
 /** The caller must wipe the returned key. */
-export async function openActor(context: Context, publisher: Desk, actor: KeyInfo): Promise<SigningKey> {
+export async function openActor(
+  context: Context,
+  publisher: Desk,
+  actor: KeyInfo
+): Promise<SigningKey> {
   const passphrases = new Passphrases(context)
   try {
     return await openKey(context, publisher, actor, { passphrases, draws: false })

@@ -108,7 +108,9 @@ export async function trustFor(
   if (trustState?.trust) return trustState.trust.body
   const { body } = draft
   if (body.tag !== 'trust') return await trustNamed(publisher, draft, trustState)
-  const signed = (await listTrustDrafts(publisher)).map((bytes) => draftFrom(decodeStatement(bytes)))
+  const signed = (await listTrustDrafts(publisher)).map((bytes) =>
+    draftFrom(decodeStatement(bytes))
+  )
   const below = signed
     .filter(({ network }) => equal(network, draft.network))
     .flatMap((candidate) => (candidate.body.tag === 'trust' ? [candidate.body.trust] : []))

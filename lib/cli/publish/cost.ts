@@ -81,7 +81,10 @@ export function packData(
     coreBytes: tree.bytes,
     patch: patch === null ? null : { ...patch },
     ...downloadData(artifact, made),
-    withoutPatch: more.missing.map(({ base, why: reason }) => ({ from: base.release.id, why: reason })),
+    withoutPatch: more.missing.map(({ base, why: reason }) => ({
+      from: base.release.id,
+      why: reason
+    })),
     pack: more.path,
     warnings: more.lint.map((one) => ({ ...one }))
   } satisfies Value

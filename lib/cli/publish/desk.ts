@@ -56,7 +56,11 @@ export function absolute(path: string): string {
 }
 
 /** Resolves a folder, archive or executable to a folder, adding any `--signatures` files. */
-export async function treeAt({ flags, out }: Context, publisher: Desk, path: string): Promise<string> {
+export async function treeAt(
+  { flags, out }: Context,
+  publisher: Desk,
+  path: string
+): Promise<string> {
   const { disk, places } = publisher
   const tree = await layTree(disk, absolute(path), places.laid)
   const signatures = flags.text('signatures')

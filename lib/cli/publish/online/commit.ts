@@ -56,7 +56,11 @@ export interface Commit {
  * Validates a signed draft, builds its cores, stores it, appends it to the local feeds and waits
  * for peers to replicate it.
  */
-export async function commitDraft(context: Context, publisher: Desk, commit: Commit): Promise<Outcome> {
+export async function commitDraft(
+  context: Context,
+  publisher: Desk,
+  commit: Commit
+): Promise<Outcome> {
   const { draft } = commit
   const { entries, data: counted } = await countedEntries(context, publisher, commit)
   const { network, type, body } = draft.statement
@@ -70,7 +74,9 @@ export async function commitDraft(context: Context, publisher: Desk, commit: Com
     await sleep(publisher.clock, COUNTDOWN_MS, context.signal)
     context.signal.throwIfAborted()
   }
-  const authority = isFirst ? await joinNewNetwork(publisher, draft) : await needAuthority(publisher)
+  const authority = isFirst
+    ? await joinNewNetwork(publisher, draft)
+    : await needAuthority(publisher)
   const alone = commit.wait === 'alone' || isFirst
   const online = alone ? null : await networkOf(context, publisher)
   return await atStation(context, { desk: publisher, authority, network: online }, async (peer) => {
@@ -109,7 +115,11 @@ async function addReleaseSignatures(
 }
 
 /** Every entry that counts; `THRESHOLD_NOT_MET` or `DRAW_INCOMPLETE` where it is not enough. */
-async function countedEntries(context: Context, publisher: Desk, { draft, entries, word: arg }: Commit) {
+async function countedEntries(
+  context: Context,
+  publisher: Desk,
+  { draft, entries, word: arg }: Commit
+) {
   const authority = await openAuthority(publisher)
   const trust = await trustFor(publisher, draft, authority?.believed ?? null)
   const named = await trustNamed(publisher, draft, authority?.believed ?? null)
@@ -182,7 +192,10 @@ interface CommitResult {
   readonly counted: ReturnType<typeof tallyData>
 }
 
-function report(context: Context, { draft, feeds, copies, authority, counted }: CommitResult): Outcome {
+function report(
+  context: Context,
+  { draft, feeds, copies, authority, counted }: CommitResult
+): Outcome {
   const { network, trust } = authority.believed
   const checkpoint = trust === null ? null : { version: trust.body.version, id: trust.id }
   const join = formatJoin(network, checkpoint)

@@ -109,14 +109,20 @@ export function copiesOf(
 /** The newest admitted releases of each channel, whose cores are served. */
 export function servedReleases(trustState: Believed): readonly KnownRelease[] {
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
-  return channels.flatMap((channel) => admittedReleases(trustState, channel).slice(0, KEPT_RELEASES))
+  return channels.flatMap((channel) =>
+    admittedReleases(trustState, channel).slice(0, KEPT_RELEASES)
+  )
 }
 
 /**
  * Deletes cores and cached metadata that no retained release uses. Returns the number of cores
  * deleted.
  */
-export async function dropOld(publisher: Desk, peer: Station, trustState: Believed): Promise<number> {
+export async function dropOld(
+  publisher: Desk,
+  peer: Station,
+  trustState: Believed
+): Promise<number> {
   const stored = keptReleases(trustState)
   const keep = new Set(
     stored.flatMap(({ body }) => [...body.artifacts, body.source].flatMap(namesOf))

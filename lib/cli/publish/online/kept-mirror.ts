@@ -56,7 +56,8 @@ export class KeptMirror {
     } catch (error) {
       if (!isOtaError(error)) throw error
       this.#isStale = true
-      if (error.message !== this.#lastError) out.warn(`the mirror is not up to date: ${error.message}`)
+      if (error.message !== this.#lastError)
+        out.warn(`the mirror is not up to date: ${error.message}`)
       this.#lastError = error.message
     }
   }

@@ -17,7 +17,9 @@ export async function evidenceOf(
   const { flags } = context
   const isOnline =
     flags.list('peers').length > 0 || flags.text('bootstrap') !== null || context.config !== null
-  return isOnline ? await askPeers(context, publisher, authority) : await keptEvidence(publisher, authority)
+  return isOnline
+    ? await askPeers(context, publisher, authority)
+    : await keptEvidence(publisher, authority)
 }
 
 /** Syncs evidence for at most `--timeout`. With `counted`, continues until that count is stable. */
@@ -28,9 +30,13 @@ export async function askPeers(
   counted: ((pool: Pool) => number) | null = null
 ): Promise<Pool> {
   const network = await networkOf(context, publisher)
-  return await atStation(context, { desk: publisher, authority, network, feeds: false }, async (peer) => {
-    if (counted === null) await firstLook(context, publisher, peer)
-    else await wholeLook(context, publisher, peer, counted)
-    return peer.pool
-  })
+  return await atStation(
+    context,
+    { desk: publisher, authority, network, feeds: false },
+    async (peer) => {
+      if (counted === null) await firstLook(context, publisher, peer)
+      else await wholeLook(context, publisher, peer, counted)
+      return peer.pool
+    }
+  )
 }

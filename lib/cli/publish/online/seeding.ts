@@ -16,7 +16,10 @@ const WAIT_MS = 10 * MINUTE
 export async function buildCores(
   context: OperationOptions,
   publisher: Desk,
-  { station: peer, believed: trustState }: { readonly station: Station; readonly believed: Believed },
+  {
+    station: peer,
+    believed: trustState
+  }: { readonly station: Station; readonly believed: Believed },
   draft: Draft
 ): Promise<void> {
   if (draft.body.tag !== 'release') return

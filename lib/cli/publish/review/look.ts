@@ -125,7 +125,12 @@ async function render(
   }
 }
 
-function showTrust({ out }: Context, draft: Draft, next: Trust, before: Trust | null): RenderedReview {
+function showTrust(
+  { out }: Context,
+  draft: Draft,
+  next: Trust,
+  before: Trust | null
+): RenderedReview {
   const moved = before === null ? {} : movedKeys(before, next)
   const { version, epoch, expiresMs } = next
   const changes =

@@ -67,7 +67,12 @@ export async function brake(context: Context): Promise<Outcome> {
     how,
     feeds: false,
     sign: async () =>
-      await signBrake(publisher, trustState, { release, wish: request }, { key, nowMs: publisher.clock.wallMs() })
+      await signBrake(
+        publisher,
+        trustState,
+        { release, wish: request },
+        { key, nowMs: publisher.clock.wallMs() }
+      )
   })
   const { id, peers } = published
   const alone = need === 1 ? '' : `; it acts once ${need} brake keys say so`
@@ -189,18 +194,22 @@ export async function sayAs(
 ): Promise<{ readonly id: Bytes; readonly peers: number; readonly appended: number }> {
   try {
     const network = how.alone ? null : await networkOf(context, publisher)
-    return await atStation(context, { desk: publisher, authority, network, feeds }, async (peer) => {
-      const evidence = await sign()
-      wipeKey(key)
-      const id = evidenceId(evidence)
-      const what = `${evidence.body.tag} ${toShortName(id)}`
-      const sinceSteadyMs = publisher.clock.steadyMs()
-      await sayOrRefuse(peer, what, evidence)
-      const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
-      const since = { what, reach: how.reach, sinceSteadyMs }
-      const peers = await waitForPeers(context, publisher, peer, since)
-      return { id, peers, appended }
-    })
+    return await atStation(
+      context,
+      { desk: publisher, authority, network, feeds },
+      async (peer) => {
+        const evidence = await sign()
+        wipeKey(key)
+        const id = evidenceId(evidence)
+        const what = `${evidence.body.tag} ${toShortName(id)}`
+        const sinceSteadyMs = publisher.clock.steadyMs()
+        await sayOrRefuse(peer, what, evidence)
+        const appended = feeds ? await peer.append(evidence.wire, how.alone ? 0 : SETTLE_MS) : 0
+        const since = { what, reach: how.reach, sinceSteadyMs }
+        const peers = await waitForPeers(context, publisher, peer, since)
+        return { id, peers, appended }
+      }
+    )
   } finally {
     wipeKey(key)
   }
