@@ -228,5 +228,5 @@ function artifactOf(pack: Pack, platform: string): Artifact {
 
 function checkPlatform(platform: string): void {
   if (PLATFORM.test(platform)) return
-  throw new OtaError('USAGE', `"${platform}" is no platform`, { hint: 'write it as linux-x64' })
+  throw new OtaError('USAGE', `"${platform}" is not a valid platform`, { hint: 'write it as linux-x64' })
 }

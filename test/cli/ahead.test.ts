@@ -36,5 +36,5 @@ test('S48 a word dated five minutes ahead of the peers is not called spread', as
   t.is(await said([60 * MINUTE]), 1, 'who is behind is heard')
   const told = String(await said([-12 * MINUTE, -12 * MINUTE, 0]))
   t.ok(told.startsWith('CLOCK_SKEW: brake x is of no effect yet: this clock is 12'), told)
-  t.ok(told.includes('nodes take this one in 7'), told)
+  t.ok(told.includes('nodes will accept this one in 7'), told)
 })

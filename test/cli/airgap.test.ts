@@ -29,7 +29,7 @@ test('a signer behind an air gap reviews, rebuilds and signs with the request al
   t.ok(/^digest of .*usb\/build \w{8} and core key \w{8} equal the release$/m.test(review.stdout))
   t.ok(review.stdout.includes('compared with nothing: no release before it is here'))
   t.ok(review.stdout.includes('attestations: the trust is not here to say how many'))
-  t.ok(review.stdout.endsWith('trust unknown here: nobody can say whose signatures count\n'))
+  t.ok(review.stdout.endsWith('trust unknown here: cannot determine the eligible signers\n'))
 
   const sign = [
     'sign',

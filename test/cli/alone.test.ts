@@ -39,7 +39,7 @@ test('one key brakes at once, once, and a resume lifts it', async (t) => {
 
   for (const [args, sentence] of [
     [[], '--reason is missing'],
-    [['--reason', ' '], '--reason says nothing'],
+    [['--reason', ' '], '--reason is empty'],
     [['--reason', 'x'.repeat(97)], '--reason has 97 bytes, at most 96'],
     [['--reason', 'x', '--for', '25h'], 'a brake lasts 1m to 24h, not 90000 s'],
     [['--reason', 'x', '--for', '5s'], 'a brake lasts 1m to 24h, not 5 s'],

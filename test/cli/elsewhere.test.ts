@@ -68,7 +68,7 @@ test('a program signs exactly the bytes of the request, and has the only seed', 
   await desk.must('a', ...init)
   const plain = await desk.run('h', 'sign', 'file:t1.req', '-y')
   t.is(plain.exit, 2)
-  t.is(errorOf(plain), 'key "h" lies elsewhere: its file has no seed')
+  t.is(errorOf(plain), 'key "h" is external: its file has no seed')
   t.ok(hintOf(plain).includes('--sign-with'))
 
   const keeping = ['--sign-with', `${token.command} keep`]
@@ -249,13 +249,13 @@ test('what is no agent, or an agent that is gone, is named', async (t) => {
     [
       'HTTP/1.1 400 Bad Request\r\n\r\n',
       '2m',
-      'what answers at SSH_AUTH_SOCK does not speak as an agent'
+      'invalid ssh-agent response at SSH_AUTH_SOCK'
     ],
-    ['\0\0\0\x01\x05', '2m', 'what answers at SSH_AUTH_SOCK does not speak as an agent'],
+    ['\0\0\0\x01\x05', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
     [
       '\0\0\0\x05\x0c\xff\xff\xff\xff',
       '2m',
-      'what answers at SSH_AUTH_SOCK does not speak as an agent'
+      'invalid ssh-agent response at SSH_AUTH_SOCK'
     ],
     ['\0\0\0\x05', '1s', 'ssh-agent gave no signature in 1 s']
   ]

@@ -18,7 +18,7 @@ test('misuse is refused before anything is asked or written', async (t) => {
     ],
     [['comit', 'x'], 2, 'unknown command "comit"'],
     [[...init], 2, 'init needs a --card for every signer'],
-    [[...init, ...card], 2, 'who may invite is missing'],
+    [[...init, ...card], 2, 'no enroller is specified'],
     [
       [...init, ...card, '--open', '--enroller', 'a.card'],
       2,

@@ -65,7 +65,7 @@ test('review shows what changed since the last release: files, hooks, policy', a
   t.is(String(machine['last']), r1)
   const blind = ['file:r2.pack', '--kind', 'code', '-o', 'file:r3.req', '--dry-run']
   const guess = await desk.run('a', 'propose', ...blind)
-  t.ok(guess.stderr.includes('nobody has counted the fleet, and the plan is for 1 node'))
+  t.ok(guess.stderr.includes('the fleet has not been counted, and the plan is for 1 node'))
 })
 
 test('review says that no node can go on from the last release, and why (S50)', async (t) => {

@@ -91,8 +91,8 @@ test('a key without a part signs a release, with a warning, and nothing else', a
     '-y'
   )
   t.is(early.exit, 0)
-  t.ok(early.stderr.includes('1 signature of keys without a part in it left out'))
-  t.ok(early.stderr.includes('give the answer to its commit'))
+  t.ok(early.stderr.includes('1 signature from ineligible keys ignored'))
+  t.ok(early.stderr.includes('pass the answer to its commit'))
 
   const trust = await desk.run('a', 'sign', 'file:t1.req', '--key', 'late', '-y', '--json')
   t.is(trust.lines.at(-1)?.code, 'BAD_KEY', 'what is no release is not for strangers')
@@ -166,7 +166,7 @@ test('who signed a number drafts the next one; a higher one can be asked for', a
   const low = ['--channel', 'stable', '--kind', 'code', '--seq', '7']
   const refused = await desk.run('a', 'propose', 'file:x.pack', ...low)
   t.is(errorOf(refused), '--seq 7: stable has a release with seq 7 already')
-  t.is(hintOf(refused), 'take 8, or leave --seq away')
+  t.is(hintOf(refused), 'take 8, or omit --seq')
 
   await desk.must('a', 'trust', 'propose', '--expires', '30d', '-o', 'file:t2.req')
   await desk.sign('t2', 'a')

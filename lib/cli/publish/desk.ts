@@ -98,7 +98,7 @@ export async function newPassphrase(context: Context, label: string): Promise<By
   if (context.flags.has('passphrase-fd')) return first
   try {
     if (first.byteLength === 0) throw new OtaError('USAGE', 'the pass phrase is empty')
-    const second = await context.secret('the same again: ', 'passphrase-fd')
+    const second = await context.secret('repeat it: ', 'passphrase-fd')
     const isSame = equal(first, second)
     second.fill(0)
     if (!isSame) throw new OtaError('USAGE', 'the two pass phrases differ')

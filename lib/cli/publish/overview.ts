@@ -7,7 +7,7 @@ Begin
   keys new                 your signing key; also keys list, export, import
   init                     begin a network; --solo: alone, at once
   join                     follow a network, or print what others join with
-  invite, revoke           let nodes in, and out again
+  invite, revoke           grant or revoke node membership
   trust show               who may do what; also trust propose, rotate, revoke
 
 Release
@@ -16,22 +16,22 @@ Release
   review REQ               see everything that a signature vouches for
   sign REQ                 sign it, on your own machine
   verify REQ SIG...        see who signed and who is missing
-  commit REQ SIG...        send out what enough people signed
-  seed                     give out the bytes until nodes hold them
+  commit REQ SIG...        publish a request that has its quorum
+  seed                     serve releases until nodes have them
   watch                    see how a release spreads
 
 Stop, and go on
   brake RELEASE            stop it for a day, with one key
   pause, resume RELEASE    stop it until a resume
-  abort RELEASE            end it for good: nodes go back
-  widen RELEASE            let it go on sooner
+  abort RELEASE            end it permanently and roll nodes back
+  widen RELEASE            advance it to a later stage
 
 Also
-  rehearse                 play a rollout on a simulated fleet
+  rehearse                 run a rollout on a simulated fleet
   attest, endorse RELEASE  vouch for it from outside: a builder, an auditor
-  era show                 what switches everywhere at once; also era announce,
+  era show                 list fleet-wide switchovers; also era announce,
                            date, cancel
-  beacon run               let nodes notice that news is kept from them
+  beacon run               let nodes detect withheld updates
   export                   carry releases as a file, or by a web server
   log, show ID, version    what this home holds
 

@@ -17,9 +17,9 @@ const draft = `
   --need ROLE=K              a new threshold
   --feed KEY                 the feeds from now on, all of them
   --raise-epoch              undo a fast-forward of numbers by stolen keys
-  --protocol N               nodes that speak no gossip of version N or later take nothing new
+  --protocol N               minimum gossip version; older nodes stop updating
   --expires D                default 365d
-  --number N                 the version; default the next one nobody here has seen or signed
+  --number N                 the version; default the next one not seen or signed locally
   --allow-split              thresholds that two groups without a common signer can meet
   -o, --output REQ           default tN.req`
 
@@ -29,7 +29,7 @@ export const ceremonyPages: Readonly<Record<string, string>> = {
        ota-publish keys new --label L --sign-with CMD|ssh-agent --public KEY [-o CARD]
 
 Makes a signing key under a pass phrase and a feed of its own, and writes the card to pass on.
-The feed's key is a mailbox key without authority; it lies unencrypted in the home, 0600.
+The feed key carries no authority and is stored unencrypted in the home, 0600.
 With --sign-with the signing key stays where it is: the file has its draw secret alone.
   --label L                  1 to 32 of a-z 0-9 . -
   --public KEY               FILE.pub of ssh-keygen -t ed25519, or the key in z32${elsewhere}
@@ -83,7 +83,7 @@ Example:
 `,
   'trust show': `Usage: ota-publish trust show
 
-Who may do what now, and until when. "review" shows a trust that is proposed.
+Shows the current roles and expiry. "review" shows a trust that is proposed.
 
 Example:
     $ ota-publish trust show
@@ -98,17 +98,17 @@ Example:
 `,
   'trust rotate': `Usage: ota-publish trust rotate --drop LABEL --add CARD [-o REQ]
 
-One signer goes and another comes, in every role the first one had. Who comes signs the live
+Replaces a signer in all of their roles. The new signer signs the live
 releases too ("sign ID" or "sign REQ"), and the answers go to "trust commit" beside the others.
-  --drop LABEL               who goes
-  --add CARD                 who comes${draft}
+  --drop LABEL               the signer to remove
+  --add CARD                 the signer to add${draft}
 
 Example:
     $ ota-publish trust rotate --drop signer-b --add signer-d.card -o t2.req
 `,
   'trust revoke': `Usage: ota-publish trust revoke LABEL... [--need ROLE=K]... [-o REQ]
 
-Signers go from every role they have, and nobody comes.${draft}
+Removes signers from all of their roles.${draft}
 
 Example:
     $ ota-publish trust revoke signer-c -o t2.req
@@ -152,7 +152,7 @@ Example:
 `,
   commit: `Usage: ota-publish commit REQ|ID [SIG]... [--seeds N | --alone]
 
-Counts, judges as a node will, builds tree and patch cores from what was packed here, appends to
+Validates the signed request, builds tree and patch cores from what was packed here, appends to
 every live feed of this home, and ends when N other peers (default 2) hold all trees. Beside a trust
 it takes answers to releases that are here: they count under that trust, and go out behind it.
   --alone                    do not wait for others: for the first release

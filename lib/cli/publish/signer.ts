@@ -64,7 +64,7 @@ export async function openKey(
 ): Promise<SigningKey> {
   const sign = elsewhereFor(context, info.key)
   if (sign === null && info.isElsewhere) {
-    throw new OtaError('USAGE', `key "${info.label}" lies elsewhere: its file has no seed`, {
+    throw new OtaError('USAGE', `key "${info.label}" is external: its file has no seed`, {
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
   }

@@ -15,7 +15,7 @@ Example:
                           [-o FILE]
 
 Writes an invite for N nodes, signed by a key of role enrol. The file is a secret.
-  --weight W                 1 to 65535: how much hangs on each of its nodes, beside the others;
+  --weight W                 1 to 65535: the relative importance of each of its nodes;
                              default 1. Heavy nodes go later, votes and eras count by weight
   --until D                  no certificates from it after D
   --vote                     each of its slots may vote on releases that ask for votes
@@ -78,8 +78,8 @@ Example:
 `,
   rehearse: `Usage: ota-publish rehearse [--plan PRESET|FILE] [--nodes N] [--effect E] [--runs R]
 
-Plays a rollout on a simulated fleet that decides as real nodes do. Nothing is signed or sent; the
-same seed gives the same story.
+Runs a rollout on a simulated fleet that decides as real nodes do. Nothing is signed or sent; the
+same seed gives the same result.
   --plan P                   standard, short, small, urgent, or a policy FILE; default by size
   --nodes N                  1 to 1000000, default 10000
   --base SHARE               nodes that fail in a bake though nothing is wrong, old and new; 1%
@@ -118,7 +118,7 @@ Example:
 `,
   export: `Usage: ota-publish export [RELEASE] -o FILE | --mirror DIR
 
-Writes one file for nodes that nobody reaches: all statements, and the bytes of RELEASE for every
+Writes a bundle for offline nodes: all statements, and the bytes of RELEASE for every
 platform with its patches; without RELEASE, of the newest release of each channel. A node judges
 it as if a peer had brought it: ota-node import FILE. Prints the newest join string with its
 checkpoint.
@@ -135,7 +135,7 @@ Example:
 Where the rollout of each channel is, as this read-only peer sees it: stage, evidence, brakes,
 disputes, freshness. At a halt it asks on a terminal whether to draft and sign the abort; elsewhere
 it prints the command. Ends with 0 whatever it sees; with --json the state is in the data.
-  --once                     one look, after peers were heard
+  --once                     print once, after syncing with peers
   --key LABEL                which key signs an abort${secret}${network}
 
 Example:
@@ -143,21 +143,21 @@ Example:
 `,
   pause: `Usage: ota-publish pause RELEASE [--reason TEXT] [-o REQ]
 
-Nobody starts it while this stands; a resume lifts it.
+Stops nodes from starting the release until it is resumed.
 
 Example:
     $ ota-publish pause cque4cxk --reason "looking into it" -o pause.req
 `,
   abort: `Usage: ota-publish abort RELEASE [--floor RELEASE|self] [--reason TEXT] [-o REQ]
 
-Ends a rollout for good; nodes take it back, spread over ten minutes.
+Ends a rollout permanently; nodes roll back over ten minutes.
 
 Example:
     $ ota-publish abort cque4cxk --reason "loses data" -o abort.req
 `,
   resume: `Usage: ota-publish resume RELEASE [--lift ID]... [--exclude KEY]... [-o REQ]
 
-Lifts what stands against a release, or goes on after a halt. Brakes and disputes of single keys
+Lifts blocks on a release, or continues after a halt. Brakes and disputes of single keys
 are listed as this home last heard them; with --peers or --bootstrap peers are asked first.
   --lift ID                  what to lift; default: asks for each
   --exclude KEY              a reporting key that no longer counts
@@ -215,7 +215,7 @@ The one key outside of the trust that the policy of a release names (an auditor,
 signer) says yes to it: beside the quorum, and asked for again before each install. The key need not
 lie here: CMD gets the bytes on its stdin and prints the raw signature.
   --for D                    how long it counts; default as long as the release
-  --take-back                takes back what it said before
+  --take-back                withdraw an earlier endorsement
   --reach N --alone          as "brake"
   --timeout D                default 60s
   --sign-with CMD|ssh-agent  as "sign"${secret}${network}
@@ -265,8 +265,8 @@ Example:
 `,
   'era cancel': `Usage: ota-publish era cancel NAME [--force] [-o REQ]
 
-An era that has not begun does not begin. One that has begun stays.
-  --force                    also in its last 48 hours: who is cut off then begins it all the same
+Cancels an era that has not begun yet.
+  --force                    also in its last 48 hours: disconnected nodes will still begin it
   -o, --output REQ           default era-NAME-N.req
 
 Example:
@@ -281,7 +281,7 @@ Example:
 `,
   'beacon run': `Usage: ota-publish beacon run --key LABEL [--every D]
 
-Follows the network and says every 10 minutes what it believes, so that a node that is shown less
+Follows the network and publishes its state every 10 minutes, so that a node missing updates
 notices. A beacon can only make nodes wait. Runs until it is stopped, in a home of its own.
   --every D                  1m to 30m, a tenth more or less; default 10m
   --sign-with CMD|ssh-agent  as "sign"${secret}${network}
@@ -291,7 +291,7 @@ Example:
 `,
   log: `Usage: ota-publish log
 
-Every statement this home holds, oldest first, and what single keys said: brakes, attestations,
+Every statement this home holds, oldest first, and single-key evidence: brakes, attestations,
 beacons.
 
 Example:

@@ -193,11 +193,11 @@ function unreachable(path: string, cause: unknown): OtaError {
 }
 
 function protocolError(): OtaError {
-  return new OtaError('SIGNER_FAILED', 'what answers at SSH_AUTH_SOCK does not speak as an agent')
+  return new OtaError('SIGNER_FAILED', 'invalid ssh-agent response at SSH_AUTH_SOCK')
 }
 
 function timeoutError(timeoutMs: number): OtaError {
   return new OtaError('TIMEOUT', `ssh-agent gave no signature in ${timeoutMs / 1_000} s`, {
-    hint: 'it may wait for a confirmation; give it longer with --timeout'
+    hint: 'it may wait for a confirmation; increase --timeout'
   })
 }

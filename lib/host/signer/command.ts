@@ -25,7 +25,7 @@ export async function signWithCommand(command: SignCommand, message: Bytes): Pro
   const { exit, output } = await run(command, message)
   if (exit !== '0') {
     throw new OtaError('SIGNER_FAILED', `the signing program ${name} ended with ${exit}`, {
-      hint: 'nothing was signed; what it says is above'
+      hint: 'nothing was signed; see its output above'
     })
   }
   if (output.byteLength === SIGNATURE_BYTES) return output
@@ -73,14 +73,14 @@ function run({ argv, timeoutMs, signal }: SignCommand, message: Bytes): Promise<
 function spawnError(name: string, cause: unknown): OtaError {
   const reason = errnoOf(cause) ?? 'no reason given'
   return new OtaError('SIGNER_FAILED', `the signing program ${name} cannot be started: ${reason}`, {
-    hint: 'name it with its whole path; no shell looks at the words',
+    hint: 'use its full path; it is run without a shell',
     cause
   })
 }
 
 function timeoutError(name: string, timeoutMs: number): OtaError {
   const text = `the signing program ${name} gave no signature in ${timeoutMs / 1_000} s`
-  return new OtaError('TIMEOUT', text, { hint: 'give it longer with --timeout' })
+  return new OtaError('TIMEOUT', text, { hint: 'increase --timeout' })
 }
 
 function abortError(name: string): OtaError {

@@ -92,8 +92,8 @@ function readLine(path: string): (line: string) => Acted {
 }
 
 function damaged(path: string): OtaError {
-  return new OtaError('JOURNAL_DAMAGED', `${path} has a line that is none of ours`, {
-    hint: 'put it back from a copy: without it a number could be used twice'
+  return new OtaError('JOURNAL_DAMAGED', `${path} contains an invalid line`, {
+    hint: 'restore it from a backup: without it a number could be used twice'
   })
 }
 

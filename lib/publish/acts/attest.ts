@@ -62,7 +62,7 @@ export function refuseUntrue(
 ): void {
   if (isEqual && dispute) {
     throw new OtaError('USAGE', `the digest of ${folder} is that of the release`, {
-      hint: 'there is nothing to dispute: leave --dispute away to attest it'
+      hint: 'there is nothing to dispute: omit --dispute to attest it'
     })
   }
   if (isEqual || dispute) return

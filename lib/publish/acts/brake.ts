@@ -30,7 +30,7 @@ export function parseReason(text: string): Pick<BrakeWish, 'reason' | 'note'> {
   const named = REASONS.find((reason) => text.startsWith(`${reason}:`))
   const note = (named === undefined ? text : text.slice(named.length + 1)).trim().normalize('NFC')
   const size = fromText(note).byteLength
-  if (size === 0) throw new OtaError('USAGE', '--reason says nothing')
+  if (size === 0) throw new OtaError('USAGE', '--reason is empty')
   if (size > NOTE_BYTES_MAX) {
     throw new OtaError('USAGE', `--reason has ${size} bytes, at most ${NOTE_BYTES_MAX}`)
   }
@@ -69,7 +69,7 @@ export function refuseBrake(
   if (used < PER_EPOCH) return
   throw new OtaError(
     'CONTROL_OUT_OF_BOUNDS',
-    `this key has braked ${used} times in epoch ${epoch}, which is all a key may`,
+    `this key has braked ${used} times in epoch ${epoch}, the maximum for one key`,
     {
       hint: 'ask another brake key, or a quorum: ota-publish pause',
       facts: { have: used, max: PER_EPOCH }

@@ -39,7 +39,7 @@ export async function signEndorse(
   const tsS = Math.floor(signer.nowMs / SECOND)
   const ttlS = request.forMs === null ? 0 : Math.floor(request.forMs / SECOND)
   if (request.forMs !== null && ttlS < 1) {
-    throw new OtaError('USAGE', 'the endorsement would be over before anybody hears it')
+    throw new OtaError('USAGE', 'the endorsement would expire immediately')
   }
   const endorse = { release: release.id, given: request.given }
   const unsigned = encodeEvidence(network, endorser.key, tsS, {

@@ -43,7 +43,7 @@ export function draftAnnounce(
   { terms, ...options }: DraftOptions & { readonly terms: EraTerms }
 ): Draft {
   if (!/^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)) {
-    throw new OtaError('USAGE', `"${name}" is no name of an era`, {
+    throw new OtaError('USAGE', `"${name}" is not a valid era name`, {
       hint: 'write it in small letters, digits, dots and dashes, at most 32'
     })
   }
@@ -91,7 +91,7 @@ export function draftDate(
   if (date.source === 'time') checkDateRange(trustState, plan, date.atMs, nowMs)
   if (date.source === 'counter' && onShort !== 'force') {
     throw new OtaError('USAGE', 'only a date by time can be left to the fleet', {
-      hint: 'a counter tells nobody how long there is to agree'
+      hint: 'a counter gives nodes no deadline to agree by'
     })
   }
   if (!forced && onShort === 'force') checkSupport(plan, readiness)
@@ -156,12 +156,12 @@ function checkNotFrozen(
 ): void {
   if (date?.source !== 'time') return
   if (date.atMs <= nowMs) {
-    throw new OtaError('ERA_TOO_SOON', `era "${name}" has begun: no word ends it`, {
+    throw new OtaError('ERA_TOO_SOON', `era "${name}" has begun and cannot be changed`, {
       hint: 'undo what it changed with an era of its own'
     })
   }
   if (what === 'begun' || date.atMs - nowMs >= fixedMs) return
-  const hint = 'who is cut off now would begin it all the same'
+  const hint = 'disconnected nodes would still begin it'
   throw new OtaError('ERA_TOO_SOON', `era "${name}" is not ${what} in its last 48 hours`, {
     hint: what === 'cancelled' ? `${hint}; --force accepts that` : hint
   })

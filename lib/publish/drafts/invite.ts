@@ -58,7 +58,7 @@ export async function makeInvite(
   }
   checkLabels(options.labels)
   if (options.notAfterMs !== 0 && options.notAfterMs <= options.nowMs) {
-    throw new OtaError('USAGE', 'the invite would be over before anybody joins', {
+    throw new OtaError('USAGE', 'the invite would expire immediately', {
       hint: 'give --until a duration from now, as 14d'
     })
   }
@@ -170,5 +170,5 @@ export function parseLabel(text: string): Label {
   const isName = at > 0 && /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)
   const isText = /^[^\p{Cc}]*$/u.test(value) && value === value.normalize('NFC')
   if (isName && isText && fromText(value).byteLength <= 64) return { name, value }
-  throw new OtaError('USAGE', `"${text}" is no label`, { hint: 'write it as operator=demo' })
+  throw new OtaError('USAGE', `"${text}" is not a valid label`, { hint: 'write it as operator=demo' })
 }

@@ -93,7 +93,7 @@ function seqFor(trustState: Believed, { channel, epoch }: ChannelEpoch, { seq, s
   if (seq === null) return Math.max(seen, signed.seq) + 1
   if (seq > seen) return seq
   throw new OtaError('USAGE', `--seq ${seq}: ${channel} has a release with seq ${seen} already`, {
-    hint: `take ${seen + 1}, or leave --seq away`
+    hint: `take ${seen + 1}, or omit --seq`
   })
 }
 

@@ -77,7 +77,7 @@ function versionFor(trustState: Believed, { number, signed }: Rotation): number 
   const least = (trustState.trust?.body.version ?? 0) + 1
   if (number === null || number >= least) return number ?? next
   throw new OtaError('USAGE', `--number ${number}: trust ${least - 1} is in force already`, {
-    hint: `take ${next}, or leave --number away`
+    hint: `take ${next}, or omit --number`
   })
 }
 

@@ -128,7 +128,7 @@ async function readJournal(publisher: Desk, label: string): Promise<ReadonlyMap<
   if (whole.length < text.length) await publisher.disk.truncate(path, fromText(whole).byteLength)
   for (const line of whole.split('\n').slice(0, -1)) {
     const space = line.indexOf(' ')
-    if (space < 1) throw new OtaError('JOURNAL_DAMAGED', `${path} has a line that is none of ours`)
+    if (space < 1) throw new OtaError('JOURNAL_DAMAGED', `${path} contains an invalid line`)
     const slot = line.slice(space + 1)
     if (!signed.has(slot)) signed.set(slot, line.slice(0, space))
   }

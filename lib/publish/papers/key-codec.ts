@@ -34,7 +34,7 @@ const LABEL = /^[a-z0-9][a-z0-9.-]{0,31}$/
 /** Throws `USAGE` for an invalid key label. */
 export function checkLabel(label: string): void {
   if (LABEL.test(label)) return
-  throw new OtaError('USAGE', `"${label}" is no label`, {
+  throw new OtaError('USAGE', `"${label}" is not a valid label`, {
     hint: 'use 1 to 32 of a-z, 0-9, "." and "-", beginning with a letter or digit'
   })
 }
@@ -68,7 +68,7 @@ export function decodeKeyFile(bytes: Bytes, fileName: string): KeyFile {
   const cost = { ops: reader.uint(), memory: reader.uint() }
   // Limit the key derivation cost that an untrusted file can demand.
   if (cost.ops > boxCostMax.ops || cost.memory > boxCostMax.memory) {
-    reader.fail('OVER_LIMIT', 'asks for more work than we give')
+    reader.fail('OVER_LIMIT', 'exceeds the key derivation cost limit')
   }
   const beside = copy(reader.since(0))
   if (reader.remaining > BOX_BYTES_MAX) reader.fail('OVER_LIMIT', 'is too long')

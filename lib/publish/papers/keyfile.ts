@@ -126,7 +126,7 @@ export async function unlockKey(
 ): Promise<UnlockedKey> {
   const file = await readKeyFile(publisher, label)
   if (file.isElsewhere) {
-    throw new OtaError('USAGE', `key "${label}" lies elsewhere: its file has no seed`, {
+    throw new OtaError('USAGE', `key "${label}" is external: its file has no seed`, {
       hint: 'give --sign-with ssh-agent, or --sign-with "PROGRAM ARG..."'
     })
   }

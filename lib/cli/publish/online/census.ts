@@ -37,7 +37,7 @@ export async function fleetSeen(
   if (newest === undefined) return { nodes: 0, doubt: null }
   const { nodes } = newest.body.policy.plan
   const what = `${amount(nodes, 'node')}, as the last one`
-  return { nodes, doubt: `nobody has counted the fleet, and the plan is for ${what}: ${how}` }
+  return { nodes, doubt: `the fleet has not been counted, and the plan is for ${what}: ${how}` }
 }
 
 /** Saves the count for `propose`, which runs offline. */

@@ -127,9 +127,9 @@ async function countedEntries(
   const data = tallyData(draft, count)
   context.out.result('verify', data, null)
   if (count.idle > 0) {
-    context.out.warn(`${amount(count.idle, 'signature')} of keys without a part in it left out`)
+    context.out.warn(`${amount(count.idle, 'signature')} from ineligible keys ignored`)
     if (draft.body.tag === 'release') {
-      context.out.note('a signer who comes with the next trust: give the answer to its commit')
+      context.out.note('if the next trust adds this signer, pass the answer to its commit')
     }
   }
   demandComplete(draft, count, arg)
@@ -219,7 +219,7 @@ function report(
   const text = whole === 0 ? `${live}; 0 ${held} elsewhere: ${keep}` : `${live}; ${whole} ${held}`
   context.out.result('commit', data, text)
   if (whole > 0 && patches === 0) {
-    context.out.note('nobody else has all its patches: with `ota-publish seed` updates stay small')
+    context.out.note('no peer has all its patches: with `ota-publish seed` updates stay small')
   }
   return { data }
 }

@@ -22,7 +22,7 @@ export async function sayOrRefuse(
   const { answer } = await localPeer.say(evidence)
   if (answer === 'accepted' || answer === 'duplicate') return
   throw new OtaError('CONTROL_OUT_OF_BOUNDS', `nodes would ignore ${what}, so it stays here`, {
-    hint: 'its key or its release left the trust, or the key has said all it may in this epoch'
+    hint: 'its key or its release left the trust, or the key reached its limit for this epoch'
   })
 }
 
@@ -72,7 +72,7 @@ function checkClockSkew(what: string, peers: readonly { readonly skewMs: number 
   const inTime = formatDuration(aheadMs - aheadMsMax)
   const text = `${what} is of no effect yet: this clock is ${off} ahead of that of the peers`
   throw new OtaError('CLOCK_SKEW', text, {
-    hint: `set this clock and say it again; nodes take this one in ${inTime}`
+    hint: `correct this clock and retry; nodes will accept this one in ${inTime}`
   })
 }
 

@@ -27,7 +27,7 @@ export function rehearsalPage({ facts, command, stories, summary }: Played): str
     `<h1>${escape(title)}</h1>`,
     `<p class="facts">${facts.map((fact) => `<span>${escape(fact)}</span>`).join(' ')}</p>`,
     ...(isOne ? renderSingleRun(only) : renderRuns(stories, summary)),
-    `<footer><p>Played, not real. The same seed gives the same story:</p>`,
+    `<footer><p>Simulated. The same seed gives the same result:</p>`,
     `<pre>${escape(command)}</pre></footer></main></html>`,
     ''
   ].join('\n')

@@ -55,7 +55,7 @@ export async function lookAt(context: Context, input: Looking): Promise<Looked> 
   }
   const { data, lines, sentence, secrets = [] } = await render(context, input, builds)
   const unknown =
-    trust === null ? ['trust unknown here: nobody can say whose signatures count'] : []
+    trust === null ? ['trust unknown here: cannot determine the eligible signers'] : []
   out.result('review', data, [...lines, ...(isFirstTrust(draft) ? [] : unknown)])
   if (trust !== null && !input.believed?.trust && !isFirstTrust(draft)) {
     const what = `trust ${trust.version}, which was signed here`

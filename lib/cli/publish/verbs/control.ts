@@ -163,7 +163,11 @@ async function chooseLifts(
   throw new OtaError('USAGE', 'nothing is lifted', { hint: 'name what to lift with --lift ID' })
 }
 
-function lineOf(context: Context, publisher: Desk, { id, what, by, reason, untilMs }: InForce): string {
+function lineOf(
+  context: Context,
+  publisher: Desk,
+  { id, what, by, reason, untilMs }: InForce
+): string {
   const who = by.length === 0 ? '' : ` by ${by.map(escapeText).join(', ')}`
   const why = reason === '' ? '' : `  "${escapeText(reason)}"`
   const left = untilMs === null ? 0 : Math.max(0, untilMs - publisher.clock.wallMs())

@@ -105,7 +105,11 @@ async function write(context: Context, drafter: Drafter): Promise<Outcome> {
 }
 
 /** Collects censuses from peers. */
-async function collectCensuses(context: Context, publisher: Desk, authority: Authority): Promise<Heard> {
+async function collectCensuses(
+  context: Context,
+  publisher: Desk,
+  authority: Authority
+): Promise<Heard> {
   const { askPeers } = await import('../online/query-evidence.ts')
   const timeoutMs = context.timeoutMs ?? CENSUS_TIMEOUT_MS
   const nowMs = (): number => publisher.clock.wallMs()

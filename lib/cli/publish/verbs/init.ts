@@ -158,7 +158,7 @@ function draftTrust(context: Context, publisher: Desk, signers: Signers): Draft 
     })
   }
   if (!isOpen && signers.enrollers.length === 0) {
-    throw new OtaError('USAGE', 'who may invite is missing', {
+    throw new OtaError('USAGE', 'no enroller is specified', {
       hint: 'give --enroller CARD, or --open for a network that anyone may join'
     })
   }
@@ -196,7 +196,10 @@ async function readCards(publisher: Desk, paths: readonly string[]): Promise<rea
 }
 
 /** `ORG=CARD` each: a builder attests for an organisation. */
-async function readBuilders(publisher: Desk, texts: readonly string[]): Promise<readonly Builder[]> {
+async function readBuilders(
+  publisher: Desk,
+  texts: readonly string[]
+): Promise<readonly Builder[]> {
   const builders: Builder[] = []
   for (const text of texts) {
     const at = text.indexOf('=')

@@ -81,7 +81,8 @@ export async function keysExport(context: Context): Promise<Outcome> {
   const label = context.flags.need('label')
   const path = context.flags.text('output') ?? `${label}.key`
   const bytes = toLine(await exportKey(publisher, label))
-  if ((await publisher.disk.stat(path)) !== null) throw new OtaError('USAGE', `${path} exists already`)
+  if ((await publisher.disk.stat(path)) !== null)
+    throw new OtaError('USAGE', `${path} exists already`)
   if (!context.dryRun) await publisher.disk.create(path, bytes, 0o600)
   context.out.result('export', { label, file: path }, `${wrote(context, path)}, still encrypted`)
   return { data: { label, file: path } }

@@ -32,7 +32,9 @@ export async function log(context: Context): Promise<Outcome> {
   const publisher = deskOf(context)
   const authority = await needAuthority(publisher)
   const { believed: trustState } = authority
-  const held = [...trustState.held.values()].map((entry) => statementLine(context, trustState, entry))
+  const held = [...trustState.held.values()].map((entry) =>
+    statementLine(context, trustState, entry)
+  )
   const acts = (await storedEvidence(publisher, authority)).map((act) => actLine(context, act))
   const lines = [...held, ...acts].toSorted((a, b) => a.issued - b.issued)
   for (const { tell } of lines) tell()
@@ -82,7 +84,10 @@ export async function show(context: Context): Promise<Outcome> {
   const path = context.flags.text('output')
   if (path === null) return outcome
   // Export a request, with its existing signatures, for another signer.
-  await writeLine(context, publisher, { path, bytes: requestOf(draftFrom(found.any.known.statement)) })
+  await writeLine(context, publisher, {
+    path,
+    bytes: requestOf(draftFrom(found.any.known.statement))
+  })
   context.out.note(wrote(context, path))
   return outcome
 }
@@ -100,7 +105,9 @@ function showAct({ out }: Context, act: ActView): Outcome {
 
 function showStatement({ out }: Context, trustState: Believed, found: Held): Outcome {
   const { id } = found.any.known
-  const signers = found.any.known.signers.map((key) => labelsOf(trustState, [key])[0] ?? out.id(key))
+  const signers = found.any.known.signers.map(
+    (key) => labelsOf(trustState, [key])[0] ?? out.id(key)
+  )
   const data = {
     id,
     type: found.any.tag,

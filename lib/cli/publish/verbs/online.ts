@@ -98,7 +98,12 @@ export async function seed(context: Context): Promise<Outcome> {
     const mirror =
       folder === null
         ? null
-        : new KeptMirror(context, { folder: absolute(folder), desk: publisher, station: peer, authority })
+        : new KeptMirror(context, {
+            folder: absolute(folder),
+            desk: publisher,
+            station: peer,
+            authority
+          })
     await mirror?.look()
     const address = peer.wire?.address() ?? null
     const data = { address, cores, network: authority.believed.network }

@@ -67,7 +67,7 @@ export async function rehearse(context: Context): Promise<Outcome> {
   ]
   out.result('rehearse', facts, words.join('  '))
   if (policy.plan.small && effect.tag === 'latency') {
-    out.warn('plan small compares nobody, and does not notice who answers later')
+    out.warn('plan small has no control group and cannot detect higher latency')
   }
   const stories: Story[] = []
   for (let i = 0; i < runs; i++) {
