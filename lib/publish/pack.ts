@@ -34,7 +34,11 @@ const PLATFORM = /^[a-z0-9]+-[a-z0-9]+$/
  * Throws `BAD_TREE` for a disallowed entry or a missing or invalid `ota.json`. Uploads nothing:
  * `commit` builds the tree core from the folder, which must not change until then.
  */
-export async function packFolder(publisher: Desk, folder: string, platform: string): Promise<Packed> {
+export async function packFolder(
+  publisher: Desk,
+  folder: string,
+  platform: string
+): Promise<Packed> {
   checkPlatform(platform)
   const pack = await packTree(publisher.disk, folder, platform, packBytesHere)
   const otaJson = await readOtaJson(publisher, folder)
@@ -53,7 +57,9 @@ function checkProgram(program: string, entries: Pack['manifest']['entries']): vo
   if (!/[/ ]/.test(program)) return
   const path = program.replace(/^(?:\.\/)+/, '')
   const found = entries.find((item) => item.path === path)
-  const isBehindLink = entries.some((item) => item.tag === 'link' && path.startsWith(`${item.path}/`))
+  const isBehindLink = entries.some(
+    (item) => item.tag === 'link' && path.startsWith(`${item.path}/`)
+  )
   if (isBehindLink) return
   if (found === undefined) {
     const words = JSON.stringify(program.split(' '))
@@ -228,5 +234,7 @@ function artifactOf(pack: Pack, platform: string): Artifact {
 
 function checkPlatform(platform: string): void {
   if (PLATFORM.test(platform)) return
-  throw new OtaError('USAGE', `"${platform}" is not a valid platform`, { hint: 'write it as linux-x64' })
+  throw new OtaError('USAGE', `"${platform}" is not a valid platform`, {
+    hint: 'write it as linux-x64'
+  })
 }

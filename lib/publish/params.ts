@@ -92,14 +92,19 @@ interface Tree {
 }
 
 async function treeOf(publisher: Desk, digest: Bytes): Promise<Tree | null> {
-  const [manifest, otaJson] = [await knownManifest(publisher, digest), await knownOtaJson(publisher, digest)]
+  const [manifest, otaJson] = [
+    await knownManifest(publisher, digest),
+    await knownOtaJson(publisher, digest)
+  ]
   return manifest === null || otaJson === null ? null : { manifest, otaJson }
 }
 
 /** Returns a changed file other than parameters, or null. */
 function changedCodeFile(old: Tree, now: Tree): string | null {
   const { added, removed, changed } = compareManifests(old.manifest, now.manifest)
-  const files = [...added, ...removed, ...changed.map((change) => change.now)].map(({ path }) => path)
+  const files = [...added, ...removed, ...changed.map((change) => change.now)].map(
+    ({ path }) => path
+  )
   const other = files.find((path) => path !== 'ota.json' && path !== paramsFile)
   return other ?? (sameProgram(old.otaJson, now.otaJson) ? null : 'ota.json')
 }

@@ -120,7 +120,9 @@ export async function reviewRelease(
   for (const artifact of release.artifacts) {
     const build = builds.get(artifact) ?? null
     const { remember } = options
-    artifacts.push(await reviewArtifact(publisher, artifact, { last, build, remember, believed: trustState }))
+    artifacts.push(
+      await reviewArtifact(publisher, artifact, { last, build, remember, believed: trustState })
+    )
   }
   return {
     release,

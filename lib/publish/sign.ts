@@ -25,7 +25,8 @@ export async function keysFor(
   options: { readonly trust: Trust | null; readonly label: string | null }
 ): Promise<readonly KeyInfo[]> {
   const local = await listKeys(publisher)
-  const named = options.label === null ? local : local.filter(({ label }) => label === options.label)
+  const named =
+    options.label === null ? local : local.filter(({ label }) => label === options.label)
   if (named.length === 0) {
     const what =
       options.label === null ? 'there is no key here' : `there is no key "${options.label}"`
@@ -123,7 +124,11 @@ function anchorOf(key: SigningKey, named: Trust | null): { root: Bytes; first: n
   )
 }
 
-function ineligibleKeyError(draft: Draft, signers: readonly Member[], label: string | null): OtaError {
+function ineligibleKeyError(
+  draft: Draft,
+  signers: readonly Member[],
+  label: string | null
+): OtaError {
   const what = nameOf(draft)
   const sentence =
     label === null ? `no key here has a part in ${what}` : `key "${label}" has no part in ${what}`

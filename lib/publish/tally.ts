@@ -51,9 +51,12 @@ export function tally(draft: Draft, entries: readonly Entry[], options: Counting
     return { of, need, have: signers.length, signers, missing }
   })
   const drawers = namedDrawers(draft, options.named ?? trust)
-  const eligible = new Set(requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey)))
+  const eligible = new Set(
+    requiredQuorums(draft, trust).flatMap(({ members }) => members.map(hexKey))
+  )
   for (const drawer of drawers) eligible.add(hexKey(drawer))
-  const counted = trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
+  const counted =
+    trust === null && sides.length === 0 ? valid : valid.filter(isSignedByAny(eligible))
   return {
     sides,
     entries: normaliseEntries(counted),

@@ -246,17 +246,9 @@ test('what is no agent, or an agent that is gone, is named', async (t) => {
   t.is(errorOf(gone), `no ssh-agent answers at ${desk.file('gone')}: ENOENT`)
 
   const answers: readonly [string, string, string][] = [
-    [
-      'HTTP/1.1 400 Bad Request\r\n\r\n',
-      '2m',
-      'invalid ssh-agent response at SSH_AUTH_SOCK'
-    ],
+    ['HTTP/1.1 400 Bad Request\r\n\r\n', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
     ['\0\0\0\x01\x05', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
-    [
-      '\0\0\0\x05\x0c\xff\xff\xff\xff',
-      '2m',
-      'invalid ssh-agent response at SSH_AUTH_SOCK'
-    ],
+    ['\0\0\0\x05\x0c\xff\xff\xff\xff', '2m', 'invalid ssh-agent response at SSH_AUTH_SOCK'],
     ['\0\0\0\x05', '1s', 'ssh-agent gave no signature in 1 s']
   ]
   for (const [index, [answer, timeout, sentence]] of answers.entries()) {

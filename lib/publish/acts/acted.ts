@@ -44,7 +44,9 @@ export function nextSeq(
   entries: readonly Acted[],
   { kind, network }: { readonly kind: Acted['kind']; readonly network: Bytes }
 ): number {
-  const own = entries.filter((entry) => entry.kind === kind && toName(entry.network) === toName(network))
+  const own = entries.filter(
+    (entry) => entry.kind === kind && toName(entry.network) === toName(network)
+  )
   return Math.max(0, ...own.map(({ seq }) => seq)) + 1
 }
 

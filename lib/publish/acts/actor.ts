@@ -36,7 +36,8 @@ export async function actorFor(
   if (first !== undefined && eligible.length === 1) return first
   if (first === undefined) {
     const action = ROLE_ACTIONS[role] ?? `act as ${role}`
-    const sentence = label === null ? `no key here may ${action}` : `key "${label}" may not ${action}`
+    const sentence =
+      label === null ? `no key here may ${action}` : `key "${label}" may not ${action}`
     const memberLabels = members.map((member) => member.label).join(', ')
     throw new OtaError('BAD_KEY', sentence, {
       hint:

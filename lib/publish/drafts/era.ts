@@ -60,7 +60,12 @@ export function draftAnnounce(
     })
   }
   const bit = freeBit(plans, options.nowMs)
-  return draftEraStatement(trustState, options, { ...terms, name, bit, seq: existing?.seq ?? 0 }, {})
+  return draftEraStatement(
+    trustState,
+    options,
+    { ...terms, name, bit, seq: existing?.seq ?? 0 },
+    {}
+  )
 }
 
 export interface DateWish {
@@ -100,7 +105,12 @@ export function draftDate(
       ? ({ source: 'time', counter: '', at: date.atMs } as const)
       : ({ source: 'counter', counter: date.counter, at: date.at } as const)
   const thresholdPpm = forced ? 0 : plan.thresholdPpm
-  return draftEraStatement(trustState, options, plan, { action: 'date', ...at, onShort, thresholdPpm })
+  return draftEraStatement(trustState, options, plan, {
+    action: 'date',
+    ...at,
+    onShort,
+    thresholdPpm
+  })
 }
 
 /** Throws `ERA_TOO_SOON` in the last 48 hours before its date, unless `late` is accepted. */

@@ -150,7 +150,9 @@ export function explainTrust(trust: Trust): readonly string[] {
   ]
   return [
     sentences.join(', '),
-    [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join('; '),
+    [describeKeyLoss(release, root), ...describeAttestation(trust), describeBeacons(trust)].join(
+      '; '
+    ),
     `trust ${trust.version} expires in ${days} days, re-sign from day ${again}`
   ]
 }

@@ -77,7 +77,10 @@ export async function makeInvite(
       enrol: key.key,
       ext: []
     })
-    checkMembershipSize(trustState.network, canonical, { invite: pair.key, issuedMs: options.nowMs })
+    checkMembershipSize(trustState.network, canonical, {
+      invite: pair.key,
+      issuedMs: options.nowMs
+    })
     const invite = decodeInvite(concat([canonical, await key.sign(canonical)]))
     const join = { version: trust.body.version, trustId: trust.id }
     return encodeInviteFile({ invite, seed, join })
@@ -170,5 +173,7 @@ export function parseLabel(text: string): Label {
   const isName = at > 0 && /^[a-z0-9][a-z0-9.-]{0,31}$/.test(name)
   const isText = /^[^\p{Cc}]*$/u.test(value) && value === value.normalize('NFC')
   if (isName && isText && fromText(value).byteLength <= 64) return { name, value }
-  throw new OtaError('USAGE', `"${text}" is not a valid label`, { hint: 'write it as operator=demo' })
+  throw new OtaError('USAGE', `"${text}" is not a valid label`, {
+    hint: 'write it as operator=demo'
+  })
 }

@@ -88,7 +88,11 @@ export function idleAnswers(next: Trust, answers: readonly ReleaseAnswer[]): num
   return answers.filter(({ entry }) => !listed.has(signerOf(entry))).length
 }
 
-function orphans(trustState: Believed, next: Trust, { givenUp, answers }: Taken): readonly Orphan[] {
+function orphans(
+  trustState: Believed,
+  next: Trust,
+  { givenUp, answers }: Taken
+): readonly Orphan[] {
   return releasesInUse(trustState)
     .filter(({ body }) => body.epoch >= next.epoch)
     .filter(({ id }) => !givenUp.some((dropped) => equal(dropped, id)))

@@ -88,7 +88,11 @@ export function waitsFor(trustState: Believed, release: Release): KnownRelease |
  * Uses the requested number or the next unused one. A corrected draft needs a new number, because a
  * key never signs one twice (S98).
  */
-function seqFor(trustState: Believed, { channel, epoch }: ChannelEpoch, { seq, signed }: Proposal): number {
+function seqFor(
+  trustState: Believed,
+  { channel, epoch }: ChannelEpoch,
+  { seq, signed }: Proposal
+): number {
   const seen = highestSeq(trustState, { channel, epoch })
   if (seq === null) return Math.max(seen, signed.seq) + 1
   if (seq > seen) return seq

@@ -94,7 +94,11 @@ export async function createKey(
     const card = await cardOf(info, verified(info, signing))
     const secret = concat(seed === null ? [drawSecret] : [seed, drawSecret])
     secrets.push(secret)
-    const file = await seal(publisher, info, { secret, passphrase, memory: memory ?? boxCost.memory })
+    const file = await seal(publisher, info, {
+      secret,
+      passphrase,
+      memory: memory ?? boxCost.memory
+    })
     await publisher.disk.makeFolder(publisher.places.keys, 0o700)
     await publisher.disk.makeFolder(publisher.places.feeds, 0o700)
     const line = toLine(feedSeed)

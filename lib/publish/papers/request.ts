@@ -95,7 +95,8 @@ export async function readAnswers(
       continue
     }
     const release = knownReleases.find(({ id }) => equal(id, statement))
-    if (draft.body.tag !== 'trust' || release === undefined) throw wrongStatementError(path, statement, draft)
+    if (draft.body.tag !== 'trust' || release === undefined)
+      throw wrongStatementError(path, statement, draft)
     verifyReleaseAnswer(path, release, entry)
     releases.push({ release, entry })
   }

@@ -28,7 +28,11 @@ export interface Earlier {
  * Releases that most nodes run when the next one comes: the last three of each channel that have
  * this platform, newest first, each tree once, at most eight.
  */
-export function lastBases({ believed: trustState, platform, treeDigest }: Earlier): readonly Base[] {
+export function lastBases({
+  believed: trustState,
+  platform,
+  treeDigest
+}: Earlier): readonly Base[] {
   const channels = [...new Set(trustState.releases.map(({ body }) => body.channel))]
   const found = channels.flatMap((channel) =>
     onPlatform(admittedReleases(trustState, channel), platform)
@@ -82,6 +86,7 @@ function newestFirst(bases: readonly Base[]): readonly Base[] {
 function distinct(bases: readonly Base[]): readonly Base[] {
   return bases.filter(
     ({ artifact }, index) =>
-      bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) === index
+      bases.findIndex((candidate) => equal(candidate.artifact.treeDigest, artifact.treeDigest)) ===
+      index
   )
 }

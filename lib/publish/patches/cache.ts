@@ -31,7 +31,11 @@ export async function knownIndex(publisher: Desk, core: CoreRef): Promise<readon
 }
 
 /** Registers a newly written patch core and evicts all but the platform's last ten. */
-export async function rememberPatches(publisher: Desk, core: CoreRef, platform: string): Promise<void> {
+export async function rememberPatches(
+  publisher: Desk,
+  core: CoreRef,
+  platform: string
+): Promise<void> {
   const stored = await keptPatches(publisher, core)
   if (stored === null) return
   await publisher.disk.writeDurable(indexFile(publisher, core.key), stored.first)

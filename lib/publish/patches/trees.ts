@@ -38,7 +38,11 @@ export async function findTrees(
   try {
     for (const [index, base] of bases.entries()) {
       options.signal.throwIfAborted()
-      const own = await treeIn(publisher.disk, await knownFolder(publisher, base.artifact.treeDigest), base)
+      const own = await treeIn(
+        publisher.disk,
+        await knownFolder(publisher, base.artifact.treeDigest),
+        base
+      )
       const into = `${options.scratch}/base-${index}`
       const tree = own ?? (await store.take(base.artifact, into, options.signal))
       if (typeof tree === 'string') missing.push({ base, why: tree })

@@ -35,7 +35,10 @@ export async function propose(context: Context): Promise<Outcome> {
   const parsed = context.flags.count('nodes', 1, 100_000_000)
   const { nodes, doubt } =
     parsed === null ? await fleetSeen(publisher, trustState) : { nodes: parsed, doubt: null }
-  const draft = proposeRelease(trustState, await proposalOf(context, { desk: publisher, believed: trustState, nodes }))
+  const draft = proposeRelease(
+    trustState,
+    await proposalOf(context, { desk: publisher, believed: trustState, nodes })
+  )
   if (draft.body.tag !== 'release') throw new OtaError('INTERNAL', 'a proposal is a release')
   const { release } = draft.body
   await validateParams(context, publisher, trustState, release)
@@ -87,7 +90,11 @@ async function validateParams(
 
 async function proposalOf(
   context: Context,
-  { desk: publisher, believed: trustState, nodes }: { desk: Desk; believed: Believed; nodes: number }
+  {
+    desk: publisher,
+    believed: trustState,
+    nodes
+  }: { desk: Desk; believed: Believed; nodes: number }
 ): Promise<Proposal> {
   const { flags, args } = context
   const plan = await readPlan(context, publisher, nodes)

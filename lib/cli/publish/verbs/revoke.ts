@@ -106,7 +106,9 @@ async function inviteNamed(
     if (equal(invite.network, trustState.network)) return invite
     throw new OtaError('WRONG_NETWORK', `${name} invites to another network than this home's`)
   }
-  const own = (await keptInvites(publisher)).filter((item) => equal(item.network, trustState.network))
+  const own = (await keptInvites(publisher)).filter((item) =>
+    equal(item.network, trustState.network)
+  )
   if (/^[a-z0-9]{52}$/.test(name) && !own.some(({ invite }) => equal(invite, fromName(name)))) {
     return { invite: fromName(name), slots: null }
   }

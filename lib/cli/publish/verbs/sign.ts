@@ -155,7 +155,13 @@ async function loadDraft(context: Context): Promise<LoadedDraft> {
   const trustState = authority?.believed ?? null
   const draft = await readDraft(publisher, context.args[0] ?? '', trustState)
   const trust = await trustFor(publisher, draft, trustState)
-  return { desk: publisher, believed: trustState, draft, trust, named: await trustNamed(publisher, draft, trustState) }
+  return {
+    desk: publisher,
+    believed: trustState,
+    draft,
+    trust,
+    named: await trustNamed(publisher, draft, trustState)
+  }
 }
 
 async function answersOf(

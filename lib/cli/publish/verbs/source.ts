@@ -90,7 +90,8 @@ async function withBuildOutput<T>({ out }: Context, build: () => Promise<T>): Pr
     return await build()
   } catch (error) {
     const output = isOtaError(error, 'CANNOT_BUILD') ? error.facts['output'] : null
-    if (typeof output === 'string') for (const line of output.split('\n')) out.note(escapeText(line))
+    if (typeof output === 'string')
+      for (const line of output.split('\n')) out.note(escapeText(line))
     throw error
   }
 }
@@ -128,13 +129,17 @@ export async function withRecipe<T>(
   const jail = await needJail()
   return await withTempFolder(publisher, async (work) => {
     const bundle = (await knownBundle(publisher, source)) ?? `${work}/bundle`
-    if (bundle.startsWith(work)) await fetchBundle(context, publisher, { source, authority, bundle })
+    if (bundle.startsWith(work))
+      await fetchBundle(context, publisher, { source, authority, bundle })
     const workspace = { disk: publisher.disk, jail, folder: `${work}/shop`, signal }
     try {
       out.progress('opening', source.commit)
       const opened = await openSource(workspace, bundle, source)
       out.progress('building', source.commit)
-      const folder = await withBuildOutput(context, async () => await buildSource(workspace, opened))
+      const folder = await withBuildOutput(
+        context,
+        async () => await buildSource(workspace, opened)
+      )
       return await use(folder)
     } finally {
       await closeWorkshop(workspace)

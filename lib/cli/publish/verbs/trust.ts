@@ -67,7 +67,11 @@ export async function trustRotate(context: Context): Promise<Outcome> {
   const label = context.flags.need('drop')
   const card = await readCard(publisher, context.flags.need('add'))
   const feeds = feedsOf(context) ?? feedsWith(context, body.feeds, card)
-  return await draft(context, { desk: publisher, believed: trustState }, { ...replaceSigner(body, label, card), feeds })
+  return await draft(
+    context,
+    { desk: publisher, believed: trustState },
+    { ...replaceSigner(body, label, card), feeds }
+  )
 }
 
 /** `trust revoke`: removes signers from every role. */
@@ -76,7 +80,11 @@ export async function trustRevoke(context: Context): Promise<Outcome> {
   const { believed: trustState } = await needAuthority(publisher)
   const { body } = currentTrust(trustState)
   const drop = context.args.flatMap((label) => dropEverywhere(body, label))
-  return await draft(context, { desk: publisher, believed: trustState }, { add: [], drop, feeds: feedsOf(context) })
+  return await draft(
+    context,
+    { desk: publisher, believed: trustState },
+    { add: [], drop, feeds: feedsOf(context) }
+  )
 }
 
 type Moves = Pick<Rotation, 'add' | 'drop' | 'feeds'>

@@ -36,7 +36,9 @@ export async function watch(context: Context): Promise<Outcome> {
     const observer = new Sight(publisher, authority, peer)
     await firstLook(context, publisher, peer)
     do {
-      const rows = observer.look().filter(({ release }) => about === null || equal(about, release.id))
+      const rows = observer
+        .look()
+        .filter(({ release }) => about === null || equal(about, release.id))
       const data = printer.tell(rows, observer)
       if (flags.has('once')) return { data }
       for (const row of rows) {
