@@ -22,7 +22,7 @@ test('the terminal log shows only important events, as sentences', (t) => {
       'app listener "http" is served at 127.0.0.1:8080\n',
       'j7fmn4fy active, on trial\n',
       'the node later\n',
-      'the app ended by SIGKILL\n',
+      'the app exited on SIGKILL\n',
       'CLOCK_SKEW: set it\\u{1b}[2J\n'
     ]
   )

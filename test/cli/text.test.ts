@@ -110,7 +110,7 @@ test('an id can be abbreviated to an unambiguous prefix', (t) => {
   )
   const samePrefix = new Uint8Array(ids[1]!)
   samePrefix[31] = 9
-  t.ok(usageError(() => findByName(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('names 2'))
+  t.ok(usageError(() => findByName(name.slice(0, 8), [...ids, samePrefix], 'release')).includes('is ambiguous: 2 matches'))
 })
 
 test('a suggestion is at most two edits away', (t) => {

@@ -87,15 +87,15 @@ async function withEnvFile(loaded: Configured, folder: string): Promise<Judged> 
   if (app.envFile === null) return { found: loaded, faults: [] }
   const origin = resolve(folder, app.envFile)
   const { env, errors: envErrors } = await readEnvFile(origin)
-  const faults = envErrors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
-  if (faults.length > 0) return { found: null, faults }
+  const errors = envErrors.map(({ line, text }) => ({ key: 'app.envFile', origin, line, text }))
+  if (errors.length > 0) return { found: null, faults: errors }
   const config = { ...loaded.config, app: { ...app, env: { ...app.env, ...env } } }
   const inline = originOf('app.env', loaded.origins)
   const origins = new Map(loaded.origins).set(
     'app.env',
     inline === null ? origin : `${inline}, ${origin}`
   )
-  return { found: { config, origins }, faults }
+  return { found: { config, origins }, faults: errors }
 }
 
 /** Formats as `swarm.port (/etc/x.toml:12): message`. */
