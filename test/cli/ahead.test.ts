@@ -1,4 +1,4 @@
-// Who speaks alone with a clock that runs ahead is told that nobody listens.
+// A signer whose clock runs ahead is told that peers will not accept its evidence yet.
 import test from 'brittle'
 import { isOtaError } from '../../lib/base/errors.ts'
 import { MINUTE } from '../../lib/base/units.ts'
@@ -8,15 +8,15 @@ import type { Context } from '../../lib/cli/frame/program.ts'
 import { MemoryDisk } from '../tools/memory-disk.ts'
 import { deskIn } from './desks.ts'
 
-/** What came of a word that all peers have, whose clocks are so far from ours. */
-async function said(skewsMs: readonly number[]): Promise<number | string> {
+/** Waits for peers with these clock skews. Returns the peer count or the error text. */
+async function publishWithSkews(skewsMs: readonly number[]): Promise<number | string> {
   const desk = deskIn(new MemoryDisk())
   const wire = {
     peers: () => skewsMs.map((skewMs) => ({ ready: true, skewMs })),
     settled: () => true,
     walk: () => undefined
   }
-  // Casts: no more than this is used of a station and a context.
+  // Only these members are used.
   const station = { wire } as unknown as Station
   const signal = new AbortController().signal
   const context = { out: { progress: () => undefined }, timeoutMs: null, signal }
@@ -29,12 +29,12 @@ async function said(skewsMs: readonly number[]): Promise<number | string> {
   }
 }
 
-test('S48 a word dated five minutes ahead of the peers is not called spread', async (t) => {
-  t.is(await said([0, 100, -MINUTE]), 3)
-  t.is(await said([-5 * MINUTE]), 1)
-  t.is(await said([-60 * MINUTE, 0, 0]), 3, 'one clock of three is not the clock of the peers')
-  t.is(await said([60 * MINUTE]), 1, 'who is behind is heard')
-  const told = String(await said([-12 * MINUTE, -12 * MINUTE, 0]))
-  t.ok(told.startsWith('CLOCK_SKEW: brake x is of no effect yet: this clock is 12'), told)
-  t.ok(told.includes('nodes will accept this one in 7'), told)
+test('S48 evidence dated over five minutes ahead of the peers fails with CLOCK_SKEW', async (t) => {
+  t.is(await publishWithSkews([0, 100, -MINUTE]), 3)
+  t.is(await publishWithSkews([-5 * MINUTE]), 1)
+  t.is(await publishWithSkews([-60 * MINUTE, 0, 0]), 3, 'one outlier among three peers is ignored')
+  t.is(await publishWithSkews([60 * MINUTE]), 1, 'a slow local clock is accepted')
+  const message = String(await publishWithSkews([-12 * MINUTE, -12 * MINUTE, 0]))
+  t.ok(message.startsWith('CLOCK_SKEW: brake x is of no effect yet: this clock is 12'), message)
+  t.ok(message.includes('nodes will accept this one in 7'), message)
 })

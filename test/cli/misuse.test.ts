@@ -1,10 +1,10 @@
-// One person at a desk, typing what is wrong: each mistake has its exit code and its own sentence.
+// Tests the exit code and message of `ota-publish` usage errors.
 import test from 'brittle'
 import { errorOf, hintOf, Signers } from './signers.ts'
 
-test('misuse is refused before anything is asked or written', async (t) => {
-  const desk = new Signers(await t.tmp())
-  await desk.newKey('a')
+test('usage errors are reported before any prompt or write', async (t) => {
+  const signers = new Signers(await t.tmp())
+  await signers.newKey('a')
   const init = ['init', '--name', 'demo']
   const card = ['--card', 'a.card']
   const cases: readonly [readonly string[], number, string][] = [
@@ -46,25 +46,25 @@ test('misuse is refused before anything is asked or written', async (t) => {
     [['review', 'a.card'], 11, 'a.card is a card file, need a request file'],
     [['join', 'nonsense'], 2, '"nonsense" is not a join string']
   ]
-  const all = await Promise.all(cases.map(async ([args]) => await desk.run('a', ...args)))
-  for (const [index, [args, exit, sentence]] of cases.entries()) {
-    const ended = all[index]!
-    t.is(ended.exit, exit, args.join(' '))
-    t.is(errorOf(ended), sentence)
-    t.is(ended.stdout, '')
+  const results = await Promise.all(cases.map(async ([args]) => await signers.run('a', ...args)))
+  for (const [index, [args, exit, message]] of cases.entries()) {
+    const result = results[index]!
+    t.is(result.exit, exit, args.join(' '))
+    t.is(errorOf(result), message)
+    t.is(result.stdout, '')
   }
 })
 
 test('a threshold that two disjoint groups can meet needs --allow-split (S95)', async (t) => {
-  const desk = new Signers(await t.tmp())
-  for (const who of ['a', 'b']) await desk.newKey(who)
+  const signers = new Signers(await t.tmp())
+  for (const label of ['a', 'b']) await signers.newKey(label)
   const init = ['init', '--name', 'demo', '--card', 'a.card', '--card', 'b.card', '--open']
-  const split = await desk.run('a', ...init, '--release', '1', '--json')
+  const split = await signers.run('a', ...init, '--release', '1', '--json')
   t.is(split.exit, 2)
   t.is(split.lines.at(-1)?.code, 'SPLIT_QUORUM')
   t.is(hintOf(split), 'use at least 2, or say --allow-split')
-  const allowed = await desk.run('a', ...init, '--release', '1', '--allow-split')
+  const allowed = await signers.run('a', ...init, '--release', '1', '--allow-split')
   t.is(allowed.exit, 0)
-  const strict = await desk.run('a', ...init)
+  const strict = await signers.run('a', ...init)
   t.ok(strict.stderr.includes('role root needs all 2 keys: lose one and it can never act again'))
 })
