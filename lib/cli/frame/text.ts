@@ -40,5 +40,3 @@ export function amount(count: number, noun: string, plural = `${noun}s`): string
   return `${count} ${count === 1 ? noun : plural}`
 }
 
-export { formatTime } from '../../host/date-time.ts'
-export { findByName } from '../../trust/find-by-name.ts'

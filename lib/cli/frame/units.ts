@@ -86,4 +86,3 @@ export function formatDuration(ms: number): string {
 export function formatShare(ppm: number): string {
   return `${(ppm / 10_000).toFixed(1)} %`
 }
-export { parseMoment } from '../../host/date-time.ts'

@@ -10,7 +10,7 @@ import { draftFrom, readRequest, type Draft } from '../../publish/papers/request
 import { listTrustDrafts, readTrustDraft } from '../../publish/sign.ts'
 import type { Believed } from '../../trust/belief/believed.ts'
 import { formatJoin, parseJoin, type Join } from '../../trust/join.ts'
-import { findByName } from '../frame/text.ts'
+import { findByName } from '../../trust/find-by-name.ts'
 
 /** The join string this home follows, or null before `init` or `join`. */
 export async function readJoin({ disk, places }: Desk): Promise<Join | null> {

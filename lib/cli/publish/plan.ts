@@ -9,7 +9,7 @@ import { readPolicyFile, type PolicyFile } from '../../rollout/plan/file.ts'
 import { compilePlan, presetFor } from '../../rollout/plan/presets.ts'
 import type { Context } from '../frame/program.ts'
 import { readToml } from '../frame/toml.ts'
-import { parseMoment } from '../frame/units.ts'
+import { parseMoment } from '../../host/date-time.ts'
 import { zoneOffset } from '../node/config/zone.ts'
 import { openAuthority, releaseNamed } from './belief.ts'
 

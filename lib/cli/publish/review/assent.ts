@@ -2,7 +2,8 @@ import { PPM } from '../../../base/units.ts'
 import { ballotOf, endorserOf } from '../../../records/authority/assent.ts'
 import type { Release } from '../../../records/authority/release.ts'
 import type { Output } from '../../frame/output.ts'
-import { amount, escapeText, formatTime } from '../../frame/text.ts'
+import { amount, escapeText } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 import { formatDuration } from '../../frame/units.ts'
 
 /** Describes the shadow runs, votes and endorsement a release requires. */

@@ -4,7 +4,8 @@ import { ROLE, type Member, type Role } from '../../../records/authority/roles.t
 import type { Trust } from '../../../records/authority/trust.ts'
 import type { Ext } from '../../../records/codec/lists.ts'
 import type { Output } from '../../frame/output.ts'
-import { escapeText, formatTime, table } from '../../frame/text.ts'
+import { escapeText, table } from '../../frame/text.ts'
+import { formatTime } from '../../../host/date-time.ts'
 
 /** The name of a role by its wire number; `role 9` for one of a later version. */
 export function roleName(role: number): string {
