@@ -29,7 +29,7 @@ test('no kind of skip counts as a pass, and a skip does not hide a failure', asy
   t.ok(cpuSeconds > 0)
 })
 
-test('a file fails if it throws, exits early, exits with an error, is empty or hangs', async (t) => {
+test('a file fails if it throws, exits early or with an error, is empty or hangs', async (t) => {
   for (const [source, name] of [
     ["test('a', (t) => t.pass()); test('b', () => { throw new Error('x') })", 'b'],
     ["test('a', (t) => { t.pass(); process.exit(0) })", 'a'],

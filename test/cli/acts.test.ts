@@ -58,7 +58,7 @@ test('brake reasons are parsed, and invalid reasons and durations are rejected',
   for (const forMs of [MINUTE, DAY]) t.is(await codeOf(() => checkBrakeTime(forMs)), null)
 })
 
-test('a key gets one live brake per release and three per epoch, across restarts (S104)', async (t) => {
+test('a key has one live brake per release, three per epoch, across restarts (S104)', async (t) => {
   const { believed, first, second } = setUp()
   const disk = new MemoryDisk()
   const context = deskIn(disk)

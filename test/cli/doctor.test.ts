@@ -130,7 +130,7 @@ async function networkFindings(t: { tmp(): Promise<string> }, change: Partial<Ne
   return judgeNetwork({ nowMs, status, ...feeds('reading'), believed, config, ...change })
 }
 
-test('a connected node passes, and checks that need a daemon are omitted without one', async (t) => {
+test('a connected node passes; some checks are omitted without a daemon', async (t) => {
   const ok = 'daemon ok, clock ok, trust ok, freshness ok, feeds ok, peers ok, slot ok'
   t.is(states(await networkFindings(t)), ok)
   t.is(states(await networkFindings(t, { status: null })), 'daemon warn, clock ok, trust ok')

@@ -8,7 +8,7 @@ import { isShown, readPage } from './page.ts'
 
 stretchLess()
 
-test('the commands in docs/publish.md give the documented output', { timeout: 240_000 }, async (t) => {
+test('the publishing guide works as documented', { timeout: 240_000 }, async (t) => {
   const signers = new Holders(await t.tmp(), 'none')
   for (const signer of ['ana', 'ben', 'cem']) {
     signers.join(signer)

@@ -40,7 +40,7 @@ async function fetches(member: Member): Promise<readonly Fetched[]> {
   return logged.map(({ route, bytes }) => ({ route, bytes: Number(bytes) }))
 }
 
-test('an existing node downloads the patch, a new node the full tree', { timeout: 240_000 }, async (t) => {
+test('updates use the patch, installs the full tree', { timeout: 240_000 }, async (t) => {
   const world = await openWorld(t, 2)
   const { ceremony, fleet } = world
   const [running, fresh] = fleet.members

@@ -4,7 +4,7 @@ import { crash, replay, seedFor, worldOf } from '../sim/fleets.ts'
 
 const longTimeout = { timeout: 3_600_000 }
 
-test('S68 with a million nodes, a crashing release reaches only the first stage', longTimeout, (t) => {
+test('S68 with a million nodes, a crash reaches only the first stage', longTimeout, (t) => {
   const seed = seedFor(1)
   const nodes = 1_000_000
   const result = worldOf({ seed, nodes, effect: crash(100) }).run()

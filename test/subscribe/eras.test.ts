@@ -5,7 +5,7 @@ import { testPolicy } from '../tools/policy.ts'
 import { codeOf, follow, next, patient } from './follower.ts'
 import { atOnce, World } from './world.ts'
 
-test('an era is announced, dated, and activated when its counter is reached', patient, async (t) => {
+test('an era is announced, dated, and activated by its counter', patient, async (t) => {
   const world = await World.found(t)
   const { id } = world.network
   const subscription = follow(t, world, { eras: ['mesh-2'] })

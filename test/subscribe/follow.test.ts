@@ -137,7 +137,7 @@ test(
   }
 )
 
-test('an abort signal ends the subscription, its iterator and a pending fetch', patient, async (t) => {
+test('abort ends the subscription, its iterator and a pending fetch', patient, async (t) => {
   const world = await World.found(t)
   const unseeded = await world.publish(1, [makeArtifact(1, platform)])
   const controller = new AbortController()

@@ -40,7 +40,7 @@ test('a client queries the node, sends commands and receives events', patient, a
   t.ok((await stateEvent).release !== null, 'the upgrade emits state events')
 })
 
-test('without a daemon, calls fail with NO_PEERS and abort ends the iterator', patient, async (t) => {
+test('without a daemon, calls fail and abort ends the iterator', patient, async (t) => {
   const controller = new AbortController()
   const client = connect({ home: await t.tmp(), signal: controller.signal })
   t.is(await codeOf(client.status()), 'NO_PEERS')

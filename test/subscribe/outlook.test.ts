@@ -93,7 +93,7 @@ test('S37 each freshness change is emitted once', async (t) => {
   t.is(freshnessOf(pool, testNowMs + 27 * HOUR - 1).ageMs! >= HOUR - 1_000, true)
 })
 
-test('S40 statements that most beacons name but no peer serves are reported as withheld', async (t) => {
+test('S40 statements that most beacons name but no peer serves count as withheld', async (t) => {
   const { say: offer, look: poll, pool } = await setUp()
   offer(8, beaconOf(idOf(77)), testNowMs, { subject: zeros })
   const emitted = poll(testNowMs).find(({ tag }) => tag === 'freshness')
