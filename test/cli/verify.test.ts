@@ -83,7 +83,7 @@ test('the text output has one line per record, with its signers', async (t) => {
   t.ok(/^ok {2}trust 1 .* 3 of 2 \(p1, p\d, p\d\)/.test(lines[0]!), lines[0])
   t.ok(/^ok {2}release stable 1.1 "1.0.0" .* 2 of 2 \(p1, p2\)/.test(lines[2]!), lines[2])
   t.ok(
-    lines[4]!.startsWith(`4 papers, 0 refused  network ${toName(network.id).slice(0, 8)} "demo"`)
+    lines[4]!.startsWith(`4 records, 0 refused  network ${toName(network.id).slice(0, 8)} "demo"`)
   )
 })
 
