@@ -27,12 +27,12 @@ test('usage errors are reported before any prompt or write', async (t) => {
     [
       [...init, ...card, '--open', '--root', '0'],
       2,
-      '--root is a whole number from 1 to 64, got "0"'
+      '--root must be a whole number from 1 to 64, got "0"'
     ],
     [
       [...init, ...card, '--open', '--root', '1.5'],
       2,
-      '--root is a whole number from 1 to 64, got "1.5"'
+      '--root must be a whole number from 1 to 64, got "1.5"'
     ],
     [[...init, ...card, '--open', '--root', '2'], 2, 'role root needs 2 of 1 keys'],
     [[...init, '--solo', ...card], 2, '--solo and --card exclude each other'],
